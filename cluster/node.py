@@ -22,6 +22,7 @@ from functools import partial
 from typing import NamedTuple
 
 from cluster.atomic.locks import Locks
+from cluster.atomic.shared_reads import SharedReads
 from cluster.commits.logs import CommitLogs
 from cluster.items.replica import IndexedReplica
 from cluster.members import membership
@@ -93,7 +94,7 @@ class ClusterNode(membership.Events):
         self.coordinator = Coordinator(env, self.replica)
         self.logs = self.coordinator.logs = CommitLogs(self.coordinator)
         self.replica.is_logged = self.logs.full_disks.is_logged
-        self.locks = Locks(self.env)
+        self.locks = Locks(self.env, SharedReads(self.env))
         self.hints = Hints(self.coordinator, window_ms=0, bytes_max=0)
         self.repairer = Repairer(self.coordinator, self.oldest_undelivered)
         self.shipping = self.repairer.shipping = Shipping(self.repairer)

@@ -33,6 +33,8 @@ cdef class Execution(Proposer):
     cdef object failure, reply
     cdef readonly Deadline deadline
     cdef uint64_t began_ms
+    cdef uint64_t last_request         # the number of the node's last request when the task arrived
+    cdef bint shares_reads             # it has no read lease, and has waited or met waiters
     cdef readonly int runs
     cdef bint locked
     cdef bint may_take_effect          # its writes were handed on, and are not known to have been refused
@@ -59,6 +61,7 @@ cdef class Execution(Proposer):
     cdef bint has_all(self, dict keys) except -1
     cdef bint is_in_scope(self, bytes key) except -1
     cdef bint drop_if_unwanted(self) except -1
+    cdef int read_flags(self) except -1
     cdef int unlock(self) except -1
     cdef int end(self, error, Retry retry=*) except -1
 

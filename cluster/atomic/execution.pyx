@@ -6,7 +6,8 @@
     commit   hand its writes to the commit log (logged.pyx), or straight to the replicas (unlogged.pyx)
     end      give the task its reply
 
-Under the read lease (leases/leases.pyx) no other node has to be asked, and one run is enough.
+Under the read lease (leases/leases.pyx) no other node has to be asked, and one run is enough. Without
+it, the tasks that wait for a key share their reads (shared_reads.pyx).
 
 A task may touch more keys than it names, of the same slot or whole database (placement/keys.pyx). It locks
 them before it waits for anything. Where others use one, it lets go of all that it has, since they might wait
@@ -39,7 +40,8 @@ from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, unit_of
 from cluster.quorum import outcome
 from cluster.quorum import levels as level_codes
 from cluster.quorum.failure import Failure, as_failure, refusal
-from cluster.quorum.levels import is_majority, overwriting_read_level
+from cluster.quorum.levels import BadLevel, is_majority, overwriting_read_level
+from cluster.quorum.need cimport Need
 from cluster.versions.causal import settled
 from cluster.versions.hlc cimport LOGICAL_BITS, Clock
 from cluster.versions.version cimport Version
@@ -80,7 +82,7 @@ cdef class Execution(Proposer):
 
     cdef int prepare(self, Coordinator coordinator, Locks locks, Task task) except -1:
         self.coordinator, self.locks, self.task = coordinator, locks, task
-        self.deadline = task.deadline
+        self.deadline, self.last_request = task.deadline, coordinator.requests.next_id
         self.levels, self.leader, self.read_level = task.levels, task.leader, task.levels.read
         self.keys = {key: None for key in task.keys}
         self.key = task.keys[0] if task.keys else None
@@ -103,10 +105,13 @@ cdef class Execution(Proposer):
                 self.locks.running[self] = self.partitions()
                 self.locks.set_timer()
             self.begin_locked()
-        elif self.task.is_impatient:
+        elif self.task.is_impatient and len(set(self.task.named_keys())) != 1:
             self.end(IN_USE)
         elif not self.locks.wait(self):
             self.end(TOO_MANY)
+        elif self.locks.shared_reads is not None and asks_others(self):
+            self.shares_reads = True
+            self.locks.shared_reads.add_waiter(self)
 
     def resume(self):
         """The keys are free that it has waited for."""
@@ -167,8 +172,8 @@ cdef class Execution(Proposer):
         if self.defers_reading():
             return
         view.look_ahead(self.task.reads)
-        if self.task.runs_script and lacks_lease(self) and not self.task.defers_reads():
-            view.look_ahead(self.task.further_reads())     # or a long script would run in vain
+        if self.leader is not None and (self.task.runs_script or view.lacks()):
+            self.widen_first_read()
         if view.lacks():
             self.read_wanted()             # at first, or what it came to before others were in its way
         else:
@@ -426,13 +431,45 @@ cdef class Execution(Proposer):
         if self.reads_only_stamps():
             level = overwriting_read_level(level, self.levels.write, max(self.leader.plan.set_sizes()))
         self.reader = KeyReader(self.coordinator, self.view, self.keys, level, self.levels.read_timeout_ms,
-                                self.deadline, self.levels.flags | (0 if self.leader is None else STRICT))
+                                self.deadline, self.read_flags())
+        self.notice_waiters()
+        if self.shares_reads and level == self.read_level:
+            self.reader.shared_reads = self.locks.shared_reads
         self.reader.read(wanted, copied, self.read_ended)
+        if self.shares_reads:
+            self.locks.shared_reads.read_along_with(self)
+
+    def notice_waiters(self):
+        """A task that has not waited shares reads with those that wait behind it."""
+        if self.keys and self.locks.shared_reads is not None and self.locks.shared_reads.waiters:
+            self.shares_reads = True
+
+    cdef int read_flags(self) except -1:
+        return self.levels.flags | (0 if self.leader is None else STRICT)
+
+    def has_shared_read(self, bytes key):
+        """Return whether a shared read lets the present run take a stored key from this node's replica."""
+        return self.shares_reads and self.locks.shared_reads.covers(self, key, self.view.run_ms)
+
+    def widen_first_read(self):
+        """Ask for the keys of a batch before its first run. Otherwise a long script would run in vain, and
+        the read of a receipt would take a round trip of its own."""
+        if asks_others(self) and not self.task.defers_reads():
+            self.view.look_ahead(self.further_keys()[:None if self.task.runs_script else keys_ahead[0]])
+
+    def further_keys(self):
+        """Return more keys that the task may ask for. Without a lease, a log also reads those that are only
+        overwritten, for their stamps."""
+        if self.leader is not None and asks_others(self) and not (
+                self.plan.need(self.read_level, False).leased
+                and self.coordinator.leases.covers_clocks(self.plan, self.view.run_ms)):
+            return self.task.named_keys()
+        return self.task.further_reads()
 
     def look_ahead(self):
         """After the first run, ask for the other keys of the task along with those that it lacks."""
         if self.runs <= len(keys_ahead) and not self.reads_only_stamps():
-            self.view.look_ahead(self.task.further_reads()[:keys_ahead[self.runs - 1]])
+            self.view.look_ahead(self.further_keys()[:keys_ahead[self.runs - 1]])
 
     def reads_only_stamps(self):
         """Return whether what it lacks is not shown to the task, and so may not need its read level."""
@@ -459,6 +496,7 @@ cdef class Execution(Proposer):
         """The KeyReader has everything that was wanted, or has failed."""
         if self.task is None or (error is None and self.drop_if_unwanted()):
             return
+        self.notice_waiters()
         if error is None and self.runs > USUAL_RUNS:
             self.deadline.renew(self.coordinator.roster)
         if error is None and self.leader is not None and self.leader.is_window_full():
@@ -493,6 +531,8 @@ cdef class Execution(Proposer):
         self.end(outcome.GIVEN_UP)
 
     cdef int unlock(self) except -1:
+        if self.shares_reads:
+            self.locks.shared_reads.remove_waiter(self)
         if self.locked:
             self.locked = False
             if self.view.used is not None:     # the next command must not see what its last run has changed
@@ -559,7 +599,12 @@ cdef Py_ssize_t bytes_in(list changes) except -1:
     return total
 
 
-cdef bint lacks_lease(Execution execution) except -1:
-    """Return whether a logged task may have to ask other replicas for some of its keys."""
-    return execution.leader is not None and not execution.coordinator.leases.covers_partitions(
-        execution.partitions())
+cdef bint asks_others(Execution execution) except -1:
+    """Return whether a task with keys may have to ask other replicas for some of them."""
+    cdef Need need
+    try:
+        need = execution.plan.need(execution.read_level, False)
+    except BadLevel:                       # its read will report that
+        return False
+    return not need.met(1 << execution.plan.mine) and not (
+        need.leased and execution.coordinator.leases.covers_partitions(execution.partitions()))

@@ -7,6 +7,7 @@ cdef class Locks:
     cdef readonly Py_ssize_t waiting
     cdef Py_ssize_t arrivals               # of all that have ever waited
     cdef bint has_timer
+    cdef readonly object shared_reads      # the SharedReads of those who wait
     cpdef bint acquire(self, dict keys) except -1
     cdef bint are_held(self, dict keys) except -1
     cdef bint are_only(self, dict keys) except -1

@@ -38,8 +38,8 @@ cdef class Locks:
     Most executions release their keys before the next one asks. So the keys that were acquired last are
     entered in `queues` only when somebody else does."""
 
-    def __init__(self, env):
-        self.env = env
+    def __init__(self, env, shared_reads=None):
+        self.env, self.shared_reads = env, shared_reads
         self.queues, self.running, self.working = {}, {}, set()
 
     @property

@@ -1,5 +1,7 @@
 """Reading the keys of a command from other replicas, where this node cannot answer alone."""
 
+from functools import partial
+
 from cluster.atomic.view import state_of_nothing
 from cluster.bus.wire cimport INTENT, SOLE
 from cluster.errors import StoreError
@@ -25,8 +27,20 @@ cdef class KeyReader:
         for key in copied:
             self.read_copies(key)
         for key in wanted:
-            self.read_key(key)
+            if self.shared_reads is None or not self.shared_reads.join(
+                    self.view.execution, key, partial(self.shared_read_ended, key)):
+                self.read_key(key)
         return 0
+
+    def shared_read_ended(self, key):
+        if self.view.execution is None:    # the command has ended
+            self.then = None
+            return
+        self.view.run_ms = self.coordinator.env.steady_ms()
+        if self.view.look(key) is None:
+            self.read_key(key)
+        else:
+            self.one_read()
 
     def read_key(self, key):
         cdef State staged = self.view.staged_state(key)
@@ -35,9 +49,12 @@ cdef class KeyReader:
             flags |= SOLE if self.view.leader is None else SOLE | INTENT
         if staged is not None:             # by the time of the answers it may be neither staged nor in them
             self.staged[key] = staged
+        shared = None if self.shared_reads is None else self.shared_reads.add(self.view.execution, key)
         try:
-            self.coordinator.read(key, self.level, self.timeout_ms, ReadSink(self, key), flags)
+            self.coordinator.read(key, self.level, self.timeout_ms, ReadSink(self, key, shared), flags)
         except ValueError as error:
+            if shared is not None:
+                shared.end()
             self.read_failed(Failure(f"ERR {error}", True))
 
     def read_done(self, key, request):
@@ -104,12 +121,15 @@ cdef class KeyReader:
 cdef class ReadSink(Sink):
     cdef KeyReader reader
     cdef object key
+    cdef object shared                     # the SharedRead that this one is, or None
 
-    def __init__(self, reader, key):
-        self.reader, self.key = reader, key
+    def __init__(self, reader, key, shared):
+        self.reader, self.key, self.shared = reader, key, shared
         self.deadline = self.reader.deadline
 
     def finished(self, request):
+        if self.shared is not None:
+            self.shared.finished(request)
         self.reader.read_done(self.key, request)
 
 

@@ -26,7 +26,7 @@ cdef class Task(Sink):
     waited_ms       for so long it counts as having waited for its keys already, in earlier attempts
     leader          this node's Leader of the commit log that it goes through, or None (CommitLogs.leader_for)
     gathers         it is a dry run, to which large collections look empty
-    is_impatient    it fails at once where others use one of its keys
+    is_impatient    it fails at once where others use one of its keys, unless it names only that one
     is_noted        it is a blocking pop, which may have to be undone: `before_write` is to be called
     reads_committed it must not see staged writes, because what it learns outlasts a failed entry: as the undo
                     of a pop, or in the index of a hash's deadlines
@@ -40,6 +40,10 @@ cdef class Task(Sink):
     cpdef list further_reads(self):
         """Return more keys that it may ask for. They are read together with the first one that it lacks."""
         return []
+
+    def named_keys(self):
+        """Return the stored keys that its commands name, whether they read them or not."""
+        return self.keys
 
     def defers_reads(self):
         """Return whether a key is read only once a run has looked at it."""

@@ -5,7 +5,7 @@ A View is one command, transaction or batch. Handlers see it through keyspace_vi
 
     1. in `written`, the overlay that becomes the next entry of the log
     2. among the versions that the leader has staged
-    3. in this node's store, under its read lease; without one, at a quorum (reader.pyx)
+    3. in this node's store, under its read lease or after a shared read; otherwise at a quorum (reader.pyx)
 
 `find` gives the encoded record, and decodes nothing unless versions have to be merged. `state` gives the
 same as a State. The overlay holds either form.
@@ -267,10 +267,13 @@ cdef class View:
         return answer
 
     cdef bint is_leased(self, bytes key) except -1:
-        """Raises BadLevel."""
+        """Return whether this node's replica has all that the run must see of a stored key: by the read
+        lease, as the only replica, or by a shared read (shared_reads.pyx). Raises BadLevel."""
         cdef Plan plan = self.coordinator.roster.plan_of(key)
-        return may_read_alone(plan, self.level) and self.coordinator.leases.covers(
-            plan, key, len(key), self.run_ms)
+        if may_read_alone(plan, self.level) and self.coordinator.leases.covers(
+                plan, key, len(key), self.run_ms):
+            return True
+        return is_only_replica(plan) or has_shared_read(self, key)
 
     cdef int hold(self, bytes key, State state, object request=None) except -1:
         """Keep what was read of a stored key for the next runs. A leader keeps only a few long strings, and
@@ -365,6 +368,8 @@ cdef class View:
             return None
         if self.leader is None:
             state = self.coordinator.alone(key, self.level, self.building)
+            if state is None and has_shared_read(self, key):
+                state = self.coordinator.replica.known(key)
         elif (answer := self.read_own(key, &row)) != PENDING:
             state = state_of(&row) if answer == FOUND else unwritten()
         if state is not None and self.coordinator.replica.staged_hlc(key):
@@ -850,14 +855,22 @@ cdef inline bint may_read_alone(Plan plan, int level) except -1:
     return 0 <= plan.mine < plan.readable and plan.need(level, False).leased
 
 
+cdef inline bint is_only_replica(Plan plan) noexcept:
+    return plan.count == plan.readable == 1 and plan.mine == 0
+
+
+cdef inline bint has_shared_read(View view, bytes key) except -1:
+    return view.execution is not None and view.execution.has_shared_read(key)
+
+
 cdef bint is_clock_past(View view, bytes key) except -1:
     """Return whether this node's clock is later than every acknowledged write of a stored key's partition."""
     cdef Coordinator coordinator = view.coordinator
     if coordinator is None or not view.clock.agreed:
         return False
     cdef Plan plan = coordinator.roster.plan_of(key)
-    if plan is not view.stamped_plan and (
-            may_read_alone(plan, view.level) and coordinator.leases.covers_clocks(plan, view.run_ms)
-            and coordinator.env.store.greatest_hlc() <= view.clock.last):
+    if plan is not view.stamped_plan and (is_only_replica(plan) or (
+            may_read_alone(plan, view.level) and coordinator.leases.covers_clocks(plan, view.run_ms))) and (
+            coordinator.env.store.greatest_hlc() <= view.clock.last):
         view.stamped_plan = plan
     return plan is view.stamped_plan

@@ -84,14 +84,18 @@ cdef class Reads(Course):
         """What this node has of a stored key, FOUND or ABSENT, where that is all that was acknowledged and is
         at hand; else PENDING. `steady_ms`: now. Raises levels.BadLevel."""
         cdef Plan plan
+        cdef Need need
         cdef int found
         self.is_cold = False
         if self.replica.refilling_count or self.env.broken_invariant is not None:
             return PENDING
         plan = self.roster.plan_of(key)
-        if not 0 <= plan.mine < plan.readable or (level != 1 and not (
-                plan.need(level, False).leased and self.leases.covers(plan, key, size, steady_ms))):
+        if not 0 <= plan.mine < plan.readable:
             return PENDING
+        if level != 1:
+            need = plan.need(level, False)
+            if plan.count > 1 and not (need.leased and self.leases.covers(plan, key, size, steady_ms)):
+                return PENDING
         try:
             found = self.replica.read(key, size, row)
         except StoreError:                 # the other replicas are asked

@@ -303,11 +303,15 @@ cdef class BatchJob(Job):
         return [key for key in self.stored if len(<bytes>key) > PREFIX_BYTES]
 
     cdef list further_reads(self, node):
+        return self.named_keys(node, False)
+
+    def named_keys(self, node, bint with_overwritten=True):
         cdef list keys = []
         cdef const Line* line
         cdef int db = self.db
         for line in self.lines[:self.line_count]:
-            if line.row != NULL and not only_overwrites(<Command>line.row, self.arguments(line)):
+            if line.row != NULL and (
+                    with_overwritten or not only_overwrites(<Command>line.row, self.arguments(line))):
                 db = add_keys(self, line, node.keyspaces, db, keys)
         return [key for key in keys if len(<bytes>key) > PREFIX_BYTES]
 

@@ -377,6 +377,9 @@ cdef class RoutedJob(Task):
         cdef list keys = self.job.further_reads(self.node)
         return keys if self.reads_ahead() else keys + self.job.reads(self.leader is not None)
 
+    def named_keys(self):
+        return self.job.named_keys(self.node)
+
     def belongs_in_log(self):
         return not self.is_plain() and self.route_to(self.coordinator.roster.me).path == LOG
 

@@ -108,6 +108,10 @@ cdef class Job:
         """Return the keys that it may ask for beside those, once it has had to wait for one."""
         return []
 
+    def named_keys(self, node):
+        """Return the stored keys that it will read or overwrite, as far as its commands name them."""
+        return [key for key in self.stored if len(key) > PREFIX_BYTES]
+
     cpdef int unpack(self, node, Roster roster) except -1:
         """Complete `stored` at the node that runs it. Raises BadFrame, CommandError."""
         return 0

@@ -1,0 +1,4 @@
+from typing import Any
+
+class SharedReads:
+    def __init__(self, env: Any) -> None: ...

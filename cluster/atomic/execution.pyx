@@ -105,7 +105,7 @@ cdef class Execution(Proposer):
                 self.locks.running[self] = self.partitions()
                 self.locks.set_timer()
             self.begin_locked()
-        elif self.task.is_impatient and len(set(self.task.named_keys())) != 1:
+        elif self.task.is_impatient and (len(self.partitions()) > 1 or len(set(self.task.named_keys())) != 1):
             self.end(IN_USE)
         elif not self.locks.wait(self):
             self.end(TOO_MANY)

@@ -15,6 +15,7 @@ leaves out what would take more than half of the write limit, so that no command
 from cluster.atomic.execution cimport Execution
 from cluster.atomic.receipts cimport RECEIPT_MS, receipt_key
 from cluster.atomic.view cimport SEEN_MS
+from cluster.bus.roster cimport Roster
 from cluster.commits.leader cimport VERSION_BYTES
 from cluster.commits.logs cimport CommitLogs
 from cluster.storage.missed_writes cimport missed_in, range_key, range_start
@@ -42,7 +43,7 @@ cdef int log_seen_writes(View view) except -1:
         if dot in logs.seen_writes or dot in logs.older_seen_writes or (
                 not (<Execution>view.execution).is_in_scope(key)):
             continue
-        receipt = receipt_of(view, key, dot[0], dot[1])
+        receipt = receipt_of(view.coordinator.roster, key, dot[0], dot[1])
         write = None if key in view.written else version_of(key, view.states.get(key) or view.look(key))
         size = len(receipt) + len(SEEN) + VERSION_BYTES + (0 if write is None else write.size + VERSION_BYTES)
         if size > room:
@@ -66,7 +67,7 @@ cdef int note_logged(View view) except -1:
 def was_seen(View view, bytes key, uint64_t hlc, uint64_t actor):
     """Return whether a logged command has seen the plain write of a stored key with this dot. Raises
     NeedsDisk."""
-    return winner(view.state(receipt_of(view, key, hlc, actor))) is not None
+    return winner(view.state(receipt_of(view.coordinator.roster, key, hlc, actor))) is not None
 
 
 def rests_on_later_write(View view, bytes key, uint64_t above_hlc):
@@ -96,7 +97,7 @@ def may_be_forgotten(View view, uint64_t hlc):
     return (hlc >> LOGICAL_BITS) + SEEN_MS < view.clock.now_ms
 
 
-cdef bytes receipt_of(View view, bytes key, uint64_t hlc, uint64_t actor):
+def receipt_of(Roster roster, bytes key, uint64_t hlc, uint64_t actor):
     """The stamp stands for the session, and the half of the actor that names a node for origin and lane."""
-    cdef int slot = view.coordinator.roster.plan_of(key).partition << view.coordinator.roster.slot_shift
+    cdef int slot = roster.plan_of(key).partition << roster.slot_shift
     return receipt_key(slot, actor >> 48, hlc, actor >> 32)

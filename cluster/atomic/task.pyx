@@ -42,7 +42,7 @@ cdef class Task(Sink):
         return []
 
     def named_keys(self):
-        """Return the stored keys that its commands name, whether they read them or not."""
+        """Return the stored keys that it is known to read or overwrite, before it has run."""
         return self.keys
 
     def defers_reads(self):

@@ -87,8 +87,10 @@ cdef class Consulting(Course):
                 return -1
             del self.resting[plan.partition]
         member = self.roster.preferred(plan, QUORUM)
-        if member < 0 or member == self.roster.me or not plan.is_near(member) or (
+        if member < 0 or member == self.roster.me or (
                 self.roster.silence.is_silent(member, self.env.monotonic_ms)):
+            return -1
+        if not plan.is_near(member) and (level != QUORUM or self.roster.silence.distance_ms[member]):
             return -1
         return member
 

@@ -1,5 +1,5 @@
-"""Reading: as many replicas as the level needs, this node first, then those of its data centre, by whichever
-node was asked.
+"""Reading: as many replicas as the level needs, this node first, then those of its data centre, then the
+nearest others, by whichever node was asked.
 
 What differs is merged, and whoever lacks the merge is sent it (read repair); nobody waits for that. A
 read that takes unusually long asks one replica more (Cassandra's speculative retry); replicas that owe
@@ -94,7 +94,8 @@ cdef class Reads(Course):
             return PENDING
         if level != 1:
             need = plan.need(level, False)
-            if plan.count > 1 and not (need.leased and self.leases.covers(plan, key, size, steady_ms)):
+            if not is_enough_alone(plan, need) and not (
+                    need.leased and self.leases.covers(plan, key, size, steady_ms)):
                 return PENDING
         try:
             found = self.replica.read(key, size, row)
@@ -111,8 +112,9 @@ cdef class Reads(Course):
         they have a version that it has not seen, be it one that nobody was told of. One of three may; with
         another one down it may not, so then a quorum is asked, as it is for the next command of that key."""
         cdef Plan plan = self.roster.plan_of(PyBytes_AS_STRING(key))
-        cdef State state
         try:
+            if is_enough_alone(plan, plan.need(level, False)) and self.env.broken_invariant is None:
+                return known_here(self, key)
             if not plan.need(level, False).leased:
                 return None
         except levels.BadLevel:
@@ -124,16 +126,14 @@ cdef class Reads(Course):
         if building and self.leases.doubted and key in self.leases.doubted:
             self.leases.doubted.discard(key)
             return None
-        state = self.replica.known(key)
-        self.begun += state is not None
-        return state
+        return known_here(self, key)
 
     cdef int begin(self, Read request) except -1:
         cdef Need need = request.tally.need
         if self.env.broken_invariant is not None:
             return self.requests.end_halted(request)
         request.beat = self.leases.beat
-        if need.leased and not request.flags & SOLE and self.is_covered(request):
+        if need.leased and request.level != 1 and not request.flags & SOLE and self.is_covered(request):
             request.state, request.tally.need = UNDER_LEASE, request.plan.need(1, False)
             self.ask(request, 1 << request.plan.mine)
             return self.judge(request)
@@ -192,10 +192,11 @@ cdef class Reads(Course):
             return 0
         if 0 <= plan.mine < plan.readable and not request.asked & (1 << plan.mine):
             chosen |= 1 << plan.mine
-        chosen |= choose(need, plan.count, hopeful | chosen, free & ~last & plan.near)
-        chosen |= choose(need, plan.count, hopeful | chosen, free & ~last)
+        chosen |= choose(self.roster, plan, need, hopeful | chosen, free & ~last)
         if last & free:
-            chosen |= choose(need, plan.count, hopeful | chosen, free & last)
+            chosen |= choose(self.roster, plan, need, hopeful | chosen, free & last)
+            if not chosen & ~plan.near:
+                silent &= plan.near
             chosen |= self.worth_a_try(plan, free & silent & ~chosen)
         self.ask(request, chosen)
         if (request.result == OPEN and request.sloppy
@@ -505,12 +506,21 @@ cdef class Reads(Course):
         cdef uint32_t others = self.others(request), silent
         self.roster.asked_last(request.plan, &silent)
         others = (others & ~silent) or others
-        others = (others & request.plan.near) or others
-        if others:
-            self.requests.hedges += 1
-            request.hedged |= others & (~others + 1)
-            self.ask(request, others & (~others + 1))
-        return 0
+        if not others:
+            return 0
+        cdef uint32_t other = nearest(self.roster, request.plan, others)
+        cdef uint64_t due_ms = request.began_ms + self.roster.distance_of(request.plan, other)
+        if request.level == 1 and self.env.monotonic_ms < due_ms:      # a near replica may still be quicker
+            self.env.call_later(due_ms - self.env.monotonic_ms, partial(self.hedge_if_open, request.id))
+            return 0
+        self.requests.hedges += 1
+        request.hedged |= other
+        return self.ask(request, other)
+
+    def hedge_if_open(self, uint64_t number):
+        cdef Request request = self.requests.find(number)
+        if request is not None and request.result == OPEN:
+            self.hedge(request)
 
     cdef object give_up(self, Request any_request):
         cdef Read request = <Read>any_request
@@ -573,13 +583,36 @@ cdef inline bint has_it_here(Read request) noexcept:
     return request.plan.mine >= 0 and request.equal >> request.plan.mine & 1
 
 
-cdef uint32_t choose(Need need, int count, uint32_t hopeful, uint32_t candidates) except? 0:
-    """The first of some positions that a level still lacks, beside those that are hoped for."""
-    cdef uint32_t chosen = 0
-    cdef int i
-    for i in range(count):
-        chosen |= candidates & (1 << i) & need.wanted(hopeful | chosen)
+cdef inline bint is_enough_alone(Plan plan, Need need) noexcept:
+    """Return whether this node's own replica meets a level, so that it needs no lease."""
+    return plan.mine >= 0 and plan.count == plan.readable and need.met(1 << plan.mine)
+
+
+cdef State known_here(Reads reads, bytes key):
+    cdef State state = reads.replica.known(key)
+    reads.begun += state is not None
+    return state
+
+
+cdef uint32_t choose(Roster roster, Plan plan, Need need, uint32_t hopeful, uint32_t candidates) noexcept:
+    """The nearest of some positions that a level still lacks, beside those that are hoped for."""
+    cdef uint32_t chosen = 0, wanted
+    while wanted := candidates & need.wanted(hopeful | chosen):
+        chosen |= nearest(roster, plan, wanted)
     return chosen
+
+
+cdef uint32_t nearest(Roster roster, Plan plan, uint32_t positions) noexcept:
+    """Return the bit of the first of some positions in this data centre, or else of the nearest one."""
+    cdef uint32_t near = positions & plan.near
+    cdef int i, best = -1
+    if near:
+        return near & (~near + 1)
+    for i in range(plan.count):
+        if positions >> i & 1 and (best < 0 or roster.silence.distance_ms[plan.members[i]]
+                                   < roster.silence.distance_ms[plan.members[best]]):
+            best = i
+    return <uint32_t>1 << best
 
 
 cdef inline int keep(Read request, const Row* row) except -1:

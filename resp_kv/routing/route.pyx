@@ -81,11 +81,18 @@ cdef Kind kind_of_job(Roster roster, Job job) except *:
 # -- the parts of a Route -----------------------------------------------------------------------
 
 cdef int choose_member(Coordinator coordinator, Job job, Plan plan, Kind kind) except -2:
-    """Return the member that shall run a job, or -1 if no replica lives."""
+    """Return the member that shall run a job, or -1 if no replica lives. A read at ONE stays in this node's
+    data centre while a replica there answers."""
     cdef Roster roster = coordinator.roster
     cdef int member = coordinator.remote.choose(plan, job.level()), answering
     if runs_anywhere(job) and plan.is_read_here and not is_left_to_others(coordinator, job, job.stored):
         return roster.me
+    if member >= 0 and job.level() == 1 and not plan.is_near(member) and job.may_read_anywhere():
+        answering = coordinator.remote.choose(plan, levels.LOCAL_ONE)
+        if answering >= 0 and roster.is_responsive(answering) and not (
+                answering == roster.me and is_left_to_others(coordinator, job, job.stored)):
+            job.is_read_nearby = True
+            return answering
     if member >= 0 and kind == PLAIN_WRITE and roster.silence.is_silent(member, roster.env.monotonic_ms):
         if plan.is_read_here and roster.is_busy(member) and has_one_key(job):
             return roster.me               # it gets no ticket, so it shall not depend on a third node

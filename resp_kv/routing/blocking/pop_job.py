@@ -54,6 +54,9 @@ class PopJob(Job):
     def encoded(self, scripts: Any = None, with_texts: bool = False) -> bytes:
         return HEAD.pack(POP_REQUEST, *self.ticket) + super().encoded(scripts, with_texts)
 
+    def own_receipts(self, roster: Any) -> list[bytes]:
+        return [receipts.key_of(roster, self.ticket, self.stored[0])]
+
     def run_for(self, context: Any, view: Any) -> Any:
         """Only a run that finds something reads the receipt. It has one if its ticket was cancelled."""
         if leader_of(view) is None:

@@ -284,8 +284,13 @@ cdef class RoutedJob(Task):
     cdef bint try_next(self) except -1:
         """A coordinator that has just been started, or is cut off, may reach fewer nodes than others do
         and decline: nothing was done, so the next replica in line runs it, which is the same one for
-        whoever asks. A plain write passes over a silent one, since it may get no ticket there."""
+        whoever asks. A plain write passes over a silent one, since it may get no ticket there. A read that
+        a near replica has declined goes to the coordinator."""
         cdef Roster roster = self.coordinator.roster
+        if self.job.is_read_nearby and not self.job.needs_coordinator:
+            self.job.needs_coordinator = True
+            self.start()
+            return True
         for self.member in roster.next_in_rank(self.plan, self.member):
             if self.is_plain() and roster.silence.is_silent(self.member, roster.env.monotonic_ms):
                 continue
@@ -378,7 +383,7 @@ cdef class RoutedJob(Task):
         return keys if self.reads_ahead() else keys + self.job.reads(self.leader is not None)
 
     def named_keys(self):
-        return self.job.named_keys(self.node)
+        return self.job.named_keys(self.node) + self.job.own_receipts(self.coordinator.roster)
 
     def belongs_in_log(self):
         return not self.is_plain() and self.route_to(self.coordinator.roster.me).path == LOG

@@ -37,6 +37,8 @@ cdef class Job:
     cdef public bint anywhere          # any replica may coordinate it
     cdef public bint is_transaction    # it is one, or holds one
     cdef public bint must_lock         # it reads a large collection, or for a client that watches keys
+    cdef bint needs_coordinator        # even as a read at ONE, it shall not go to a nearer replica
+    cdef bint is_read_nearby           # an attempt of it has gone to such a replica
     cdef bint is_batch                 # it is a BatchJob
     cdef bint of_many                  # they are of several clients, so it waits for no key
     cdef public bint is_all_blind      # of a batch

@@ -112,6 +112,10 @@ cdef class Job:
         """Return the stored keys that it will read or overwrite, as far as its commands name them."""
         return [key for key in self.stored if len(key) > PREFIX_BYTES]
 
+    def own_receipts(self, roster):
+        """Return the stored keys of the receipts that its run may read."""
+        return []
+
     cpdef int unpack(self, node, Roster roster) except -1:
         """Complete `stored` at the node that runs it. Raises BadFrame, CommandError."""
         return 0
@@ -134,6 +138,16 @@ cdef class Job:
 
     cdef bint is_read(self) except -1:
         return not (self.row is None or self.row.is_write or self.row.route == WATCH)
+
+    def may_read_anywhere(self):
+        """Return whether it is a client's read that any replica can answer at ONE. A client that watches keys
+        must not see less than WATCH did, and the node's own jobs rely on their coordinator."""
+        if self.needs_coordinator or self.levels.read != 1 or self.has_effects():
+            return False
+        if self.batch is not None:
+            return not self.batch.has_watching_client()
+        return self.is_read() and not self.row.at_coordinator and self.home is not None and (
+            not self.home.watched)
 
     cdef bint may_run_script(self) except -1:
         cdef Command row

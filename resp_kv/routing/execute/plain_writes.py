@@ -12,7 +12,7 @@ from struct import Struct
 from struct import error as StructError
 from typing import Any, NamedTuple
 
-from cluster.atomic.seen_writes import may_be_forgotten, rests_on_later_write, was_seen
+from cluster.atomic.seen_writes import may_be_forgotten, receipt_of, rests_on_later_write, was_seen
 from cluster.atomic.task import Levels
 from cluster.bus.wire import STRICT, BadFrame
 from cluster.errors import StoreError
@@ -65,6 +65,9 @@ class PlainWriteJob(Job):
     def senders(self) -> list[Any]:
         """The command has been reported at the node of its client."""
         return []
+
+    def own_receipts(self, roster: Any) -> list[bytes]:
+        return [receipt_of(roster, self.stored[0], self.write.hlc, self.write.actor)]
 
     def run_for(self, context: Any, view: Any) -> Any:
         key, write = self.stored[0], self.write

@@ -131,9 +131,9 @@ cdef class Batch:
                 and (levels is self.levels or levels.same(self.levels)))
 
     cdef bint is_far(self) except -1:
-        """Return whether its commit may wait for another data centre, so that round trips count most."""
+        """Return whether its commit may wait for a distant replica, so that round trips count most."""
         plan = self.roster.plan_of(first_of((<PendingReply>self.replies[0]).keys))
-        return plan.near != plan.everywhere
+        return self.roster.distance_of(plan, plan.everywhere) != 0
 
     cdef int add(self, PendingReply pending, Py_ssize_t start, int commands) except -1:
         """Take in the commands that stand in `text` from `start` on. A transaction counts as one."""
@@ -183,6 +183,9 @@ cdef class Batch:
             self.router.node.note_fault()
             then(None, "ERR internal error, see the server's log")
         return 0
+
+    def has_watching_client(self):
+        return any([client is not None and client.watched for client in self.clients.values()])
 
     def senders(self):
         """See Job.senders."""
@@ -504,14 +507,15 @@ cdef PendingReply reserve(Pipeline pipeline, int db, int resp, Levels levels, ke
     cdef dict shared = batches.shared[is_blind]
     if is_member:
         if not batch.has_room(db, resp, levels, 1, BATCH_BYTES_MAX) or (
-                len(batch.clients) > 1 and (traits & IS_PRIVATE or batch.traits & IS_BLIND > is_blind)):
+                len(batch.clients) > 1 and (traits & IS_PRIVATE or batch.traits & IS_BLIND > is_blind
+                                            or (traits & HAS_EFFECTS and goes_another_way(batch, traits)))):
             return None
     else:
         scope = (roster.scope_of(first_of(keys)) if is_blind
                  else roster.wide_scope_of(first_of(keys), levels.write))
         batch = None if traits & IS_PRIVATE else shared.get(scope)
         if (batch is None or batch.traits & IS_PRIVATE or batch.traits & IS_BLIND != is_blind
-                or not batch.has_room(db, resp, levels, 2, SHARED_BYTES_MAX)):
+                or not batch.has_room(db, resp, levels, 2, SHARED_BYTES_MAX) or goes_another_way(batch, traits)):
             batch = new_batch(batches.router, roster, db, resp, levels)
             batch.scope = scope
     pending = pipeline.join(batch, keys, traits & TOUCHES_OTHERS, traits & IS_SILENT)
@@ -524,6 +528,11 @@ cdef PendingReply reserve(Pipeline pipeline, int db, int resp, Levels levels, ke
         batch.clients[pipeline], pipeline.gathering[batch.scope] = pipeline.owner, batch
     pending.traits = traits
     return pending
+
+
+cdef inline bint goes_another_way(Batch batch, int traits) except -1:
+    """Return whether one client's write would take another's read at ONE to a distant coordinator."""
+    return batch.levels.read == 1 and (batch.traits ^ traits) & HAS_EFFECTS != 0 and batch.is_far()
 
 
 cdef Batch new_batch(router, Roster roster, int db, int resp, Levels levels):

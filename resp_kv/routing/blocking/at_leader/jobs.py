@@ -98,6 +98,9 @@ class WaitJob(Job):
         head = HEAD.pack(WAIT_REQUEST, self.operation, *self.ticket, self.rank, self.timeout_ms)
         return b"".join([head, encoded_reply(self.words, False)])
 
+    def own_receipts(self, roster: Any) -> list[bytes]:
+        return [receipts.key_of(roster, self.ticket, self.stored[0])]
+
     def run_for(self, context: Any, view: Any) -> bytes:
         leader = leader_of(view)
         if leader is None:

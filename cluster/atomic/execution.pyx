@@ -105,7 +105,7 @@ cdef class Execution(Proposer):
                 self.locks.running[self] = self.partitions()
                 self.locks.set_timer()
             self.begin_locked()
-        elif self.task.is_impatient and (len(self.partitions()) > 1 or len(set(self.task.named_keys())) != 1):
+        elif self.task.is_impatient and not names_one_key(self):
             self.end(IN_USE)
         elif not self.locks.wait(self):
             self.end(TOO_MANY)
@@ -597,6 +597,11 @@ cdef Py_ssize_t bytes_in(list changes) except -1:
     for change in changes:
         total += PyBytes_GET_SIZE(change.key) + PyBytes_GET_SIZE(change.value)
     return total
+
+
+cdef bint names_one_key(Execution execution) except -1:
+    """Return whether all commands of a task use the same key, so that each would wait for it anyway."""
+    return len(execution.partitions()) == 1 and len(set(execution.task.named_keys())) == 1
 
 
 cdef bint asks_others(Execution execution) except -1:

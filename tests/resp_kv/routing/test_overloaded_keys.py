@@ -5,6 +5,7 @@ Node 0 leads. Each command reads from all replicas, and the test decides when th
 
 import pytest
 
+from cluster.atomic import shared_reads
 from cluster.placement.keys import stored_key
 from tests.resp_kv.faulty import STEP_MS, nodes
 from tests.resp_kv.rig import ReplyError
@@ -46,7 +47,7 @@ def test_nothing_is_read_for_waiters_that_have_timed_out(nodes, commands, throug
     waiters = [nodes.begin(through, f"{levels} 500", *commands) for _ in range(5)]
     assert nodes[0].locks.waiting == len(waiters)
     replies = [nodes.finish(waiter) for waiter in waiters]
-    assert count_reads(nodes) == 1
+    assert answer_reads(nodes) and count_reads(nodes) == 0
     assert all(isinstance(reply, ReplyError) for reply in replies)
     assert nodes.finish(first) == 1 and nodes.ask(1, "INCR n") == 2
 
@@ -56,7 +57,7 @@ def test_a_dropped_waiter_is_told_that_nothing_was_done(nodes, level):
     hold_reads(nodes)
     first = nodes.begin(0, "KV.CONSISTENCY READ ALL TIMEOUT 15000", "INCR n")
     assert is_refusal(nodes.ask(1, f"KV.CONSISTENCY READ ALL WRITE {level}", "INCR n"))
-    assert count_reads(nodes) == 1
+    assert answer_reads(nodes) and count_reads(nodes) == 0
     assert nodes.finish(first) == 1 and nodes.ask(1, "INCR n") == 2
 
 
@@ -104,10 +105,8 @@ def test_a_waiter_keeps_its_attempts_while_a_replica_is_busy(nodes):
     assert list(map(nodes.finish, commands)) == [1, 2]
 
 
-@WRITE_LEVELS
-@pytest.mark.parametrize("through", [0, 1], ids=["local", "forwarded"])
-def test_most_reads_serve_a_command_while_four_times_as_many_arrive(nodes, through, level):
-    """The first waiter that is still wanted always has less time left than a read takes."""
+def overload(nodes, through, level):
+    """Send four commands in the time of each read. Return their replies, and the number of reads."""
     hold_reads(nodes)
     commands, reads = [], 0
     for _ in range(50):
@@ -118,8 +117,34 @@ def test_most_reads_serve_a_command_while_four_times_as_many_arrive(nodes, throu
     while not all(command.is_done() for command in commands):
         nodes.wait_ms(READ_MS)
         reads += answer_reads(nodes)
-    replies = list(map(nodes.finish, commands))
+    return list(map(nodes.finish, commands)), reads
+
+
+@WRITE_LEVELS
+@pytest.mark.parametrize("through", [0, 1], ids=["local", "forwarded"])
+def test_all_commands_are_served_if_they_share_their_reads(nodes, through, level):
+    replies, _ = overload(nodes, through, level)
+    assert replies == list(range(1, len(replies) + 1))
+
+
+@pytest.mark.parametrize("limit", ["KEYS_MAX", "AHEAD_BYTES_MAX"])
+def test_beyond_the_limits_of_reading_ahead_waiters_share_the_next_read(nodes, monkeypatch, limit):
+    monkeypatch.setattr(shared_reads, limit, 0)
+    hold_reads(nodes)
+    commands = [nodes.begin(0, "KV.CONSISTENCY READ ALL", "INCR n") for _ in range(5)]
+    nodes.wait_ms(READ_MS)
+    assert [answer_reads(nodes) for _ in range(3)] == [1, 1, 0]
+    assert list(map(nodes.finish, commands)) == [1, 2, 3, 4, 5]
+
+
+@WRITE_LEVELS
+@pytest.mark.parametrize("through", [0, 1], ids=["local", "forwarded"])
+def test_most_reads_serve_a_command_while_four_times_as_many_arrive(nodes, monkeypatch, through, level):
+    """No read is shared, as where each command finds a key of its own. The first waiter that is still wanted
+    then always has less time left than a read takes."""
+    monkeypatch.setattr(shared_reads.SharedReads, "add_waiter", lambda *_: None)
+    replies, reads = overload(nodes, through, level)
     served = [reply for reply in replies if isinstance(reply, int)]
-    assert 2 * reads / 3 < len(served) < len(commands) / 2
-    assert len(served) + sum(map(is_refusal, replies)) == len(commands)
+    assert 2 * reads / 3 < len(served) < len(replies) / 2
+    assert len(served) + sum(map(is_refusal, replies)) == len(replies)
     assert nodes.ask(1, "INCR n") == len(served) + 1

@@ -20,6 +20,7 @@ docs/decisions/0061-plain-writes.md says why a write is not simply stamped once.
 from functools import partial
 
 from cluster.bus.results cimport NO_QUORUM, OVERTAKEN
+from cluster.bus.roster cimport Roster, is_logged_level
 from cluster.requests.logged_writes cimport NEVER_YIELDS, LoggedWrites
 from cluster.requests.successors cimport end_with_successor
 from cluster.requests.takeover cimport HedgedWrites
@@ -132,7 +133,7 @@ cdef class Overtaking(Arbiter):
         if not may_restamp(write):
             return FAIL
         cdef bint is_in_doubt = self.is_in_doubt(write)
-        cdef int member = self.writes.roster.quickest(write.plan, write.level)
+        cdef int member = self.delegate_for(write, -1)
         if is_in_doubt and member == self.writes.roster.me and not write.rounds:
             reached("a stored write seems missed at its preferred node")
         if write.changes is None and write.owner != DELEGATED_STAMP and (
@@ -163,6 +164,16 @@ cdef class Overtaking(Arbiter):
             return TAKE_OVER
         return ASK_LOG if may_be_stored and self.logged.decides(write) else STAMP_AND_FORWARD
 
+    cdef int delegate_for(self, Write write, int coordinator) except -2:
+        """Return the node of the commands. That is the write's `coordinator`, or whoever would be if it is
+        -1, unless their log is led in another data centre and cannot take the write."""
+        cdef Roster roster = self.writes.roster
+        cdef int leader = roster.responsive(write.plan, write.level)
+        if leader >= 0 and not write.plan.is_near(leader) and is_logged_level(write.plan, write.level) and (
+                roster.is_responsive(leader) and not self.logged.accepts(write)):
+            return leader
+        return coordinator if coordinator >= 0 else roster.quickest(write.plan, write.level)
+
     cdef bint may_pass(self, Write write, uint64_t newest_hlc) except -1:
         return write.successor is None and self.clock.believes(newest_hlc)
 
@@ -181,8 +192,7 @@ cdef class Overtaking(Arbiter):
             write.newest_hlc, write.was_missed = newest_hlc, conflict == MISSED_AT_REPLICA
             self.writes.requests.finish(write, OVERTAKEN, None)
         elif step == HAND_ON:
-            self.hand_on(write, write.target if write.target >= 0
-                         else self.writes.roster.quickest(write.plan, write.level))
+            self.hand_on(write, self.delegate_for(write, write.target))
         elif step == ASK_LOG:
             self.writes.hand_over(write)
             self.logged.take(write, NEVER_YIELDS, True, partial(self.stamp_outside_log, newest_hlc))

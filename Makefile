@@ -48,7 +48,7 @@ ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
 .PHONY: help build serve cluster test test-ci test-release test-cost test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy $(LINTERS) test-bytecode format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
-	bench-distance bench-follow bench-json bench-levels bench-memory bench-scale bench-sustained bench-transfer differential cluster-clients ci-old-releases ci-this-release check clean distclean $(LEFT_OVER)
+	bench-distance bench-follow bench-json bench-levels bench-memory bench-nodes bench-scale bench-sustained bench-transfer differential cluster-clients ci-old-releases ci-this-release check clean distclean $(LEFT_OVER)
 ifneq ($(FLAGS_NOW),$(shell cat $(FLAGS) 2> /dev/null))
 .PHONY: $(FLAGS)
 endif
@@ -185,6 +185,9 @@ bench-failure: $(READY)  ## what clients see while a node dies, freezes, is cut 
 
 bench-distance: $(READY)  ## data centres 70 ms apart: the layouts, bytes on the long link, round trips; needs root
 	$(BIN)/python -m benchmarks.distance $(ARGS)
+
+bench-nodes: $(READY)  ## frames between 3, 6 and 12 nodes, in the background and for each command
+	$(BIN)/python -m benchmarks.nodes $(ARGS)
 
 bench-transfer: $(READY)  ## refilling a lost disk of 1 and 4 GB, beside the full syncs of Redis and Kvrocks
 	$(BIN)/python -m benchmarks.transfer $(ARGS)

@@ -25,6 +25,7 @@ from cluster.atomic.locks import Locks
 from cluster.atomic.shared_reads import SharedReads
 from cluster.commits.logs import CommitLogs
 from cluster.items.replica import IndexedReplica
+from cluster.leases.limit import LeaseLimit
 from cluster.members import membership
 from cluster.members.detector import DOWN
 from cluster.members.founding import Settings
@@ -82,16 +83,19 @@ class ClusterNode(membership.Events):
 
     `votes` is what it had written down as a voter (cluster/topology/voter.py), and `promised` the
     cluster version (upgrade.py there). `is_suspect`: its store may have lost acknowledged writes.
+    `lease_limit` is the content of the file of cluster/leases/limit.py.
 
     `events` (membership.Events) hears of all that the membership tells, after the parts here have."""
 
     def __init__(self, env, me, generation, options=None, *, document=None, votes=b"", seeds=(),
-                 founding=None, gossip=None, events=None, promised=OLDEST, is_suspect=False):
+                 founding=None, gossip=None, events=None, promised=OLDEST, is_suspect=False,
+                 lease_limit=None):
         self.env, self.events = env, events or membership.Events()
         self.is_sure, self.is_asking = document is not None, False
         self.timekeeper = Timekeeper(0, -1, env.clock.drift_ms_max)
         self.replica = IndexedReplica(env)
         self.coordinator = Coordinator(env, self.replica)
+        self.coordinator.leases.limit = LeaseLimit(env, self.coordinator.leases, lease_limit)
         self.logs = self.coordinator.logs = CommitLogs(self.coordinator)
         self.replica.is_logged = self.logs.full_disks.is_logged
         self.locks = Locks(self.env, SharedReads(self.env))
@@ -169,6 +173,7 @@ class ClusterNode(membership.Events):
         self.know_time()
         self.coordinator.leases.gaps.is_new = (
             self.membership.generation == 1 and not self.membership.founding.has_data)
+        self.coordinator.leases.use_document(document)
         self.coordinator.use_members(list(document.members), me, actor, plans)
         self.coordinator.affinity.use_members(list(document.present))
         gone = [member for member, standing in enumerate(document.standings) if standing.state == GONE]

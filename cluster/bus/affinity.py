@@ -14,13 +14,13 @@ member does not respond. If the favoured node fails, its claim just ends, and th
 from typing import Any, NamedTuple
 
 from cluster.bus.wire import frame_of
+from cluster.timing.timers import HANDOVER
 
 PERIOD_MS = 500
 FADING = 0.75                  # of the counts in each period, which thus settle at two seconds' worth
 SECONDS_COUNTED = PERIOD_MS / 1000 / (1 - FADING)
 DOMINANCE = 9                  # a claim needs so many commands for each one at other nodes
 NOISE = 100                    # smaller counts are not reported, and end no claim
-HANDOVER_MS = 600              # a read lease, and the time to ask for the next
 PAUSE_MS = 5000                # between a change and the next claim
 EXPIRY_MS = 3000               # of a report, and of the claim in it
 IDLE_MS = 60_000               # without commands for a leader; the claim ends then, when few notice it
@@ -101,7 +101,7 @@ class Affinity:
 
     def hand_over(self, member: int) -> None:
         now_ms = self.env.steady_ms()
-        self.roster.favoured, self.roster.handover_ms = member, now_ms + HANDOVER_MS
+        self.roster.favoured, self.roster.handover_ms = member, now_ms + self.env.timers.anywhere(HANDOVER)
         self.claim_ms, self.handovers = now_ms + PAUSE_MS, self.handovers + 1
 
     def report(self) -> None:

@@ -193,7 +193,10 @@ cdef int check_frame(const Frame* frame) except -1:
         need(frame.body_bytes != 0 and status in (APPLIED, NOT_BEGUN, STALE, WORKING))
     elif kind == COMPARE or kind == COMPARED or kind == STANDING:
         need(frame.header.since == 0)
-    elif kind == LEASE or kind == GRANTED or kind == GAPS or kind == GAPS_ARE:
+    elif kind == LEASE or kind == GRANTED:             # a digest may stand for the body
+        need(frame.header.since == 0 and (frame.body_bytes != 0 or frame.header.hlc != 0)
+             and frame.body_bytes % 8 == 0 and frame.key_bytes % NOTICE_BYTES == 0)
+    elif kind == GAPS or kind == GAPS_ARE:
         need(frame.header.since == 0 and frame.body_bytes != 0
              and frame.body_bytes % (16 if kind == GAPS_ARE else 8) == 0)
     elif kind == VOTE or kind == VOTED:

@@ -9,3 +9,4 @@ class Work:
     keys: int
     is_running: bool
     signals: int
+    promise_after_ms: int

@@ -196,7 +196,8 @@ cdef class Append:
 
     cdef int follow(self, object link) except -1:
         """Follow the leader of each logged entry, and answer."""
-        cdef uint64_t lease_ms = self.coordinator.env.steady_ms() + self.coordinator.leases.granted_ms(0)
+        cdef uint32_t granted_ms = self.coordinator.leases.granted_ms(self.frame.header.timeout_ms)
+        cdef uint64_t lease_ms = self.coordinator.env.steady_ms() + granted_ms
         cdef AppendedHeader answer, row
         cdef Py_ssize_t at
         row.entries = 0
@@ -205,6 +206,7 @@ cdef class Append:
                 self.prefetch(at)
             clear_header(&answer)
             answer.request = self.frame.header.request + at
+            answer.granted_ms = granted_ms if self.frame.header.timeout_ms else 0
             self.follow_one(&self.entries[at], lease_ms, &answer)
             if row.entries and not is_alike(&row, &answer):
                 self.send_answer(link, &row)
@@ -221,7 +223,7 @@ cdef class Append:
         cdef Leader leader = self.logs.leader_of(entry.head.group)
         cdef uint32_t left_ms = 0
         if entry.status == LOGGED:
-            leader.log.leader, leader.log.lease_ms = self.member, lease_ms
+            leader.log.leader, leader.log.lease_ms = self.member, max(leader.log.lease_ms, lease_ms)
             leader.log.trim(entry.head.term, entry.head.complete)
             if leader.leads():
                 leader.drain()

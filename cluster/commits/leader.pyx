@@ -18,13 +18,14 @@ the next one finds the database empty in the store, with its scans and large col
 If an entry fails, the leader steps down, and the next election decides what becomes of the entries in flight.
 If every follower has refused the entry, the leader erases it instead, and its command can run again.
 
-A follower that logs an entry votes for nobody else for a time. While a majority has granted that
-lease, a command that only reads needs no entry.
+A follower that logs an entry votes for nobody else for the time that its answer states. While a majority has
+granted that lease, a command that only reads needs no entry.
 
 Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", 2014; Liskov and
 Cowling, "Viewstamped Replication Revisited", 2012.
 """
 
+from cluster.bus.headers cimport AppendedHeader
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPEND, APPENDED, APPLIED, AT_ONCE, GAP, HIGHER_TERM, LOGGED, MAY_HAVE, RECOVERED, STORED,
@@ -32,6 +33,7 @@ from cluster.bus.wire cimport (
 )
 from cluster.commits.entries cimport BodyWriter, new_writer
 from cluster.commits.patched_entries cimport is_changed_value, patch_of, patched_body
+from cluster.leases.grants cimport held_ms, length_in
 from cluster.quorum.need cimport bits
 from cluster.quorum.tally cimport Tally
 from cluster.requests.coordinator cimport Coordinator
@@ -49,7 +51,6 @@ from cluster.quorum.failure import Failure, as_failure, refusal
 
 cdef int SERIAL = levels.SERIAL
 cdef enum:
-    HELD_MS = 392              # of the lease, for a clock that runs slower than the followers' clocks
     WHOLE_MS = 50              # after a GAP, for the follower to get the bases of later patches
     WINDOW_BYTES = 3 << 20     # no command begins while more is in flight: a vote carries it in one frame
 
@@ -400,6 +401,9 @@ cdef class Entry(Course):
     cdef int receive(self, Request any_request, int position, const Frame* frame) except -1:
         cdef Write request = <Write>any_request
         cdef Frame acknowledgement
+        cdef uint64_t granted_ms = length_in(
+            (<const AppendedHeader*>&frame.header).granted_ms if frame.kind == APPENDED else 0)
+        self.granted_ms = min(self.granted_ms or granted_ms, granted_ms)
         if frame.kind == APPENDED and frame.header.status != STORED:
             if frame.body_bytes and self.phase < CHOSEN and request.result == OPEN:
                 request.text = complaint_in(frame)
@@ -516,7 +520,7 @@ cdef class Entry(Course):
                             f"{self.need.total} replicas that it needs have logged it")
         self.phase = CHOSEN
         if leader.term == self.head.term:
-            leader.lease_ms = max(leader.lease_ms, self.began_ms + HELD_MS)
+            leader.lease_ms = max(leader.lease_ms, self.began_ms + held_ms(length_in(self.granted_ms)))
         if not self.size:
             return leader.writes.requests.finish(self.request, SUCCESS, None)
         if self.exposed:
@@ -739,4 +743,6 @@ cdef bytes frame_for(Entry first, bytes body, bint at_once):
     zero(&header)
     header.request, header.sent_hlc = first.request.id, first.leader.env.clock.last
     header.flags = AT_ONCE * at_once | RECOVERED * first.leader.is_recovering
+    if first.leader.roster.farthest_ms and not first.leader.log.is_local:
+        header.timeout_ms = first.leader.writes.leases.held[first.plan.partition].length_ms
     return make_frame(APPEND, &header, first.request.key, 2, body, len(body))

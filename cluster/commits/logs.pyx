@@ -58,6 +58,7 @@ cdef class CommitLogs(FrameHandler):
         self.coordinator, self.roster = coordinator, coordinator.roster
         self.leaders, self.notices, self.watched, self.campaigns = {}, {}, {}, {}
         self.seen_writes, self.older_seen_writes = set(), set()
+        coordinator.leases.renewals.on_notices = self.receive_notices
         coordinator.leases.fence = Fence(self)
         self.full_disks = FullDisks(coordinator, self.leaders)
 
@@ -195,7 +196,9 @@ cdef class CommitLogs(FrameHandler):
         return 0
 
     def send_notices(self):
-        """Tell followers how far the logs are complete that have gone quiet, and who has resigned."""
+        """Tell followers how far the logs are complete that have gone quiet, and who has resigned. Mere
+        progress may wait for a renewal of leases, unless the followers hold much for it."""
+        cdef bint may_wait = self.answered_bytes < NOTICE_AFTER_BYTES and not any(self.notices.values())
         cdef Plan plan
         cdef dict bodies = {}
         cdef Leader leader
@@ -212,7 +215,9 @@ cdef class CommitLogs(FrameHandler):
         self.notices.clear()
         self.answered_bytes = 0
         for member, parts in bodies.items():
-            self.coordinator.env.send(member, frame_of(chr(COMPLETED), body=b"".join(parts)))
+            body = b"".join(parts)
+            if not (may_wait and self.coordinator.leases.renewals.carries(member, body)):
+                self.coordinator.env.send(member, frame_of(chr(COMPLETED), body=body))
 
     def tell_deposed(self, ReplicaLog log, int candidate):
         """Tell the last leader of a log, which the candidate may not reach, that its term is over here."""

@@ -30,13 +30,13 @@ from libc.stdlib cimport calloc, free
 from libc.string cimport memset
 
 from cluster.bus.wire import frame_of
+from cluster.timing import timers
 
 ASKED, TOLD = Struct("<II"), Struct("<IIQ")
 WAITING_MAX = 256              # more questions are dropped, and asked again
 FIRST_EPOCH = 1
 
 cdef enum:
-    AGAIN_MS = 1000
     STEP_MS = 100              # a clock that gains more was set
 
 cdef uint64_t UNDATED = ~<uint64_t>0       # a gap from before this node knew the time
@@ -126,7 +126,7 @@ cdef class Gaps:
             return False
         if is_read and account.again_ms:
             self.hindering[partition] = account.began_hlc
-        account.again_ms = self.env.monotonic_ms + AGAIN_MS
+        account.again_ms = self.env.monotonic_ms + self.env.timers.anywhere(timers.GAPS_AGAIN)
         return True
 
     def ask(self, list plans, uint32_t beat):

@@ -1,7 +1,7 @@
 """The lease of a partition: who coordinates its writes answers reads alone, from its own memory.
 
 A read at QUORUM asks two of three replicas, since any of them may have missed the last write. The *holder* of
-a partition cannot have missed one. Most replicas have promised it for LEASE_MS that each acknowledgement of
+a partition cannot have missed one. Most replicas have promised it for a time that each acknowledgement of
 theirs names it; whoever counts them tells its client only when the holder has heard of the write, too
 (writes.pyx).
 
@@ -23,7 +23,10 @@ well, so a client reads at whichever node it is connected to. Then a write count
 
 So nobody waits for the holder unless it is silent: then writes of its partitions wait until its lease is
 over, and whoever waits has it not renewed. A replica that has just started has forgotten what it promised,
-and for as long names everybody.
+and names everybody until that is over (limit.py).
+
+A lease lasts LEASE_MS, and longer where a majority is far away (lengths.py). There a read without one costs
+a long round trip, so the use of one such partition has the leases of all asked for.
 
 Clocks here are `Environment.steady_ms`: they need not agree, and may run apart by a hundredth. A replica
 counts from when it was asked, which is later than when the holder did.
@@ -34,28 +37,33 @@ Not promised while a partition moves. Levels that meet no majority know nothing 
 Sources: Gray and Cheriton, "Leases", 1989; Moraru et al., "Paxos Quorum Leases", 2014.
 """
 
-from cluster.bus.headers cimport LeaseHeader, clear_header, take_header
+from cluster.bus.headers cimport LeaseHeader, take_header
 from cluster.bus.roster cimport has_local_log, is_logged_level
-from cluster.bus.wire cimport GAPS, GAPS_ARE, GRANTED, LEASE, SHARED, Header, make_frame
-from cluster.leases.grants cimport ANYBODY, LEASE_MS, UNDECIDED, VETO
+from cluster.bus.wire cimport GAPS, GAPS_ARE, LEASE, SHARED
+from cluster.leases.grants cimport ANYBODY, LEASE_MS, LEASE_MS_MAX, UNDECIDED, VETO, held_ms, length_in
+from cluster.leases.invariants cimport check_epoch, check_starts, check_vacant, checked_name, is_only_reader
 from cluster.leases.marks cimport BEATS_MAX, beat_of
+from cluster.leases.renewals cimport Renewals
 from cluster.quorum.need cimport bits
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcpy, memset
 
+from cluster.leases.lengths import LeaseLengths
 from cluster.quorum import levels
 
 cdef enum:
-    HELD_MS = 392              # of these, for a clock that runs slower than others
     RENEW_MS = 120
+    RARE_RENEW_MS = 280        # where frames are many or go far; an idle node's tick may add 50 ms
     ANSWER_MS = 20             # within which a lease that was asked for is expected
     WANTED_MS = 1500           # after the last command a lease is renewed for so long
+    DISTANT_WANTED_MS = 60_000
     BARRED_MS = 10_000         # for a holder that somebody had to wait for
     FENCE_LOOK_MS = 10         # after which the coordinator of a write that waits for an election asks again
     PAIR_BYTES = 8
     DOUBTED_MAX = 10_000
 
+SHORTEST_MS, LONGEST_MS = LEASE_MS, LEASE_MS_MAX
 FENCE_VERDICTS = 0, UNDECIDED, VETO
 cdef int QUORUM = levels.QUORUM, LOCAL_QUORUM = levels.LOCAL_QUORUM
 cdef uint64_t ENDLESS = ~<uint64_t>0
@@ -72,9 +80,14 @@ cdef class Leases:
     def __init__(self, Environment env, Roster roster, Replica replica, Gaps gaps):
         self.env, self.roster, self.replica, self.wanted = env, roster, replica, True
         self.marks, self.last_number = Marks(env.random.getrandbits(64)), env.random.getrandbits(32)
-        self.free_ms = env.steady_ms() + LEASE_MS + LEASE_MS // 50
+        self.lengths = LeaseLengths(roster, LEASE_MS, LEASE_MS_MAX)
+        self.renewals, self.period_ms = Renewals(env), RENEW_MS
         self.gaps, self.intents, self.beat, self.doubted = gaps, WriteIntents(env), 1, set()
         self.reads_a_write, self.reads_min = 4, 8
+
+    def use_document(self, document):
+        self.limit.use_document(document, self.gaps.is_new)
+        self.renewals.use_document(document)
 
     def use_plans(self, list plans):
         """What was given stays given, whoever holds the partition now."""
@@ -221,7 +234,9 @@ cdef class Leases:
 
     cdef uint32_t granted_ms(self, uint32_t wanted_ms) except 0:
         """Return the length of a lease or an intent that this replica grants now."""
-        return LEASE_MS
+        if wanted_ms <= LEASE_MS:
+            return LEASE_MS
+        return self.limit.grant(length_in(wanted_ms))
 
     cdef bint may_give(self, Plan plan, uint32_t since, int member, uint64_t now_ms) noexcept:
         return (now_ms >= self.free_ms and self.env.clock.agreed and plan.since == since and plan.mine >= 0
@@ -244,8 +259,8 @@ cdef class Leases:
         if given.holder != member:
             check_vacant(self, partition, member)
             given.holder, given.number = member, self.next_number()
-        given.until_ms, given.since = now_ms + length_ms, since
-        check_starts(self, partition)
+        given.until_ms, given.since = max(given.until_ms, now_ms + length_ms), since
+        check_starts(self, partition, length_ms)
         self.env.clock.tick()
         return given.number
 
@@ -269,9 +284,10 @@ cdef class Leases:
             return 0
         if share.until_ms == 0 or share.member != member:
             share.member, share.number = member, self.next_number()
-        share.until_ms = given.shared_ms = now_ms + length_ms
+        share.until_ms = max(share.until_ms, now_ms + length_ms)
+        given.shared_ms = max(given.shared_ms, share.until_ms)
         share.since = since
-        check_starts(self, partition)
+        check_starts(self, partition, length_ms)
         return share.number
 
     def is_given(self, int partition, before=ENDLESS):
@@ -298,6 +314,14 @@ cdef class Leases:
                 if self.given[partition].shares[i].number:
                     self.given[partition].shares[i].number = self.next_number()
 
+    def left_ms(self):
+        """Return how long the longest read lease still runs that this replica has given, or has forgotten."""
+        cdef uint64_t now_ms = self.env.steady_ms(), end_ms = max(now_ms, self.free_ms)
+        cdef int partition
+        for partition in range(self.partitions):
+            end_ms = max(end_ms, self.given[partition].until_ms, self.given[partition].shared_ms)
+        return end_ms - now_ms
+
     def returned(self, int member):
         """It stops in a moment, and goes by no lease any more."""
         cdef int partition, i
@@ -320,8 +344,8 @@ cdef class Leases:
         held.reads += 1
         if not (self.suffice(&held.alone, plan, key, key_bytes, now_ms)
                 or self.suffice(&held.beside, plan, key, key_bytes, now_ms)):
-            self.unasked_reads += held.asked_ms + RENEW_MS < now_ms and (
-                self.roster.preferred(plan, QUORUM) == self.roster.me or self.is_worth_sharing(plan))
+            self.unasked_reads += held.asked_ms + self.period_ms < now_ms and (
+                is_first(self, plan) or self.is_worth_sharing(plan))
             return False
         check_epoch(self, plan)
         self.reads += 1
@@ -335,7 +359,7 @@ cdef class Leases:
         if not plan.may_lease or not self.wanted or (
                 held.wanted_ms > now_ms and (held.shares or self.holds(plan))):
             return False
-        if held.wanted_ms <= now_ms or held.asked_ms + RENEW_MS < now_ms:
+        if held.wanted_ms <= now_ms or held.asked_ms + self.period_ms < now_ms:
             held.used, self.unasked_reads = True, UNASKED_READS_MAX
             self.tick()
         return held.asked_ms + ANSWER_MS >= now_ms and not held.shares
@@ -534,23 +558,26 @@ cdef class Leases:
         cdef Held* held
         cdef uint32_t[2] pair
         cdef int i
-        cdef dict asked = {}
         cdef bint is_due = now_ms >= self.renew_ms
         if not (is_due or self.unasked_reads >= UNASKED_READS_MAX) or not self.partitions or self.given_back:
             return 0
+        cdef dict asked = {}, lengths = {}
         self.unasked_reads = 0
         if is_due:
-            self.renew_ms = now_ms + RENEW_MS
-            self.let_counts_fade()
+            begin_renewal(self, now_ms)
         for plan in self.roster.plans:
             held = &self.held[plan.partition]
-            if not is_due and now_ms <= held.asked_ms + RENEW_MS:
+            if not is_due and now_ms <= held.asked_ms + self.period_ms:
                 continue
             if held.used:
                 held.used, held.wanted_ms = False, now_ms + WANTED_MS
+                if held.length_ms and is_first(self, plan):
+                    self.distant_ms = now_ms + DISTANT_WANTED_MS
+            if held.length_ms and now_ms < self.distant_ms and is_first(self, plan):
+                held.wanted_ms = now_ms + WANTED_MS
             if held.wanted_ms <= now_ms or not self.wanted or not plan.may_lease or plan.mine < 0:
                 continue
-            held.shares = self.roster.preferred(plan, QUORUM) != self.roster.me
+            held.shares = not is_first(self, plan)
             if not held.shares:
                 self.grant_own(plan, now_ms)
             elif not self.is_worth_sharing(plan):
@@ -559,20 +586,23 @@ cdef class Leases:
             flags = SHARED if held.shares else 0
             for i in range(plan.count):
                 if i != plan.mine and self.roster.alive[plan.members[i]]:
-                    asked.setdefault((plan.members[i], flags), []).append((<char*>pair)[:PAIR_BYTES])
-        for (member, flags), pairs in asked.items():
-            self.env.send(member, lease_frame(LEASE, flags, now_ms, self.env.clock.last, b"".join(pairs)))
+                    request = plan.members[i], flags
+                    asked.setdefault(request, []).append((<char*>pair)[:PAIR_BYTES])
+                    if held.length_ms and not flags and self.roster.silence.distance_ms[plan.members[i]]:
+                        lengths[request] = max(lengths.get(request, 0), held.length_ms)
+        self.renewals.ask(asked, lengths, now_ms, is_due)
         return 0
 
     cdef int let_counts_fade(self) except -1:
         cdef bint is_calm = self.seen_writes == self.replica.writes        # a burst of writes is over
         cdef Held* held
-        cdef int partition
+        cdef int partition, shift = 3 if self.period_ms == RENEW_MS else 2
+        cdef uint32_t rounding = (1 << shift) - 1
         self.seen_writes, self.uses_marks = self.replica.writes, max(self.uses_marks, 1) - 1
         for partition in range(self.partitions):
             held = &self.held[partition]
-            held.reads -= (held.reads + 7) >> 3        # within a second
-            held.writes -= held.writes if is_calm else (held.writes + 7) >> 3
+            held.reads -= (held.reads + rounding) >> shift        # within a second
+            held.writes -= held.writes if is_calm else (held.writes + rounding) >> shift
         return 0
 
     cdef int grant_own(self, Plan plan, uint64_t now_ms) except -1:
@@ -580,7 +610,7 @@ cdef class Leases:
         cdef Held* held = &self.held[plan.partition]
         cdef uint32_t number = self.grant(plan.partition, plan.since, self.roster.me, now_ms, LEASE_MS)
         if number:
-            self.take(&held.alone, plan.mine, number, now_ms + HELD_MS, 0)
+            self.take(&held.alone, plan.mine, number, now_ms + held_ms(LEASE_MS), 0)
         return 0
 
     cdef bint is_worth_sharing(self, Plan plan) noexcept:
@@ -603,29 +633,33 @@ cdef class Leases:
         cdef LeaseHeader header
         take_header(&header, frame)
         cdef uint64_t now_ms = self.env.steady_ms()
-        cdef bytes answer = PyBytes_FromStringAndSize(frame.body, frame.body_bytes)
+        cdef uint32_t length_ms = self.granted_ms(header.length_ms)
+        cdef bytes request = (<Renewals>self.renewals).request_in(member, &header, frame)
+        cdef bytes answer = PyBytes_FromStringAndSize(request, len(request))
         cdef char* at = PyBytes_AS_STRING(answer)
-        cdef char* end = at + frame.body_bytes
+        cdef char* end = at + len(answer)
         cdef uint32_t[2] pair
         while at < end:
             memcpy(pair, at, PAIR_BYTES)
             if pair[0] >= <uint32_t>self.partitions:
                 pair[1] = 0
             elif frame.header.flags & SHARED:
-                pair[1] = self.share(pair[0], pair[1], member, now_ms, LEASE_MS)
+                pair[1] = self.share(pair[0], pair[1], member, now_ms, length_ms)
             else:
-                pair[1] = self.grant(pair[0], pair[1], member, now_ms, LEASE_MS)
+                pair[1] = self.grant(pair[0], pair[1], member, now_ms, length_ms)
             memcpy(at, pair, PAIR_BYTES)
             at += PAIR_BYTES
-        return self.env.answer(link, lease_frame(
-            GRANTED, header.flags & SHARED, header.asked_ms, self.env.clock.last, answer))
+        header.length_ms = length_ms if header.length_ms else 0
+        return (<Renewals>self.renewals).answer(link, header, answer)
 
     cdef int receive_grants(self, int member, const Frame* frame) except -1:
-        cdef const char* at = frame.body
-        cdef const char* end = at + frame.body_bytes
         cdef LeaseHeader header
         take_header(&header, frame)
-        cdef uint64_t asked_ms = min(header.asked_ms, self.env.steady_ms())
+        cdef bytes grants = (<Renewals>self.renewals).grants_in(member, &header, frame)
+        cdef const char* at = grants
+        cdef const char* end = at + len(grants)
+        cdef uint64_t until_ms = min(header.asked_ms, self.env.steady_ms()) + held_ms(
+            length_in(header.length_ms))
         cdef uint32_t[2] pair
         cdef Plan plan
         cdef Held* held
@@ -641,10 +675,11 @@ cdef class Leases:
                 if 0 <= position < HOLDERS_MAX and pair[1]:
                     held, beat = &self.held[pair[0]], self.beat
                     self.take(&held.beside if frame.header.flags & SHARED else &held.alone, position, pair[1],
-                              asked_ms + HELD_MS, frame.header.sent_hlc)
+                              until_ms, frame.header.sent_hlc)
                     if self.beat != beat:
                         self.gaps.begin(pair[0])
-                    if plan.may_lease and not self.is_proved(plan) and self.gaps.is_due(pair[0], held.reads):
+                    if plan.may_lease and not self.is_proved(plan) and self.gaps.is_due(
+                            pair[0], held.reads or held.length_ms):
                         unproved.append(plan)
         if unproved:
             self.gaps.ask(unproved, self.beat)
@@ -661,11 +696,26 @@ cdef class Leases:
             "lease_reads": self.reads, "lease_marks": self.marked, "lease_waits": self.waits}
 
 
-cdef bytes lease_frame(char kind, int flags, uint64_t asked_ms, uint64_t sent_hlc, bytes pairs):
-    cdef LeaseHeader header
-    clear_header(&header)
-    header.sent_hlc, header.asked_ms, header.flags = sent_hlc, asked_ms, flags
-    return make_frame(kind, <Header*>&header, b"", 0, pairs, len(pairs))
+cdef int begin_renewal(Leases leases, uint64_t now_ms) except -1:
+    """Revise the lengths, and set the time of the next renewal. A short lease across a distance has no time
+    to spare for rare ones."""
+    cdef int partition
+    cdef bint is_rare = (<Renewals>leases.renewals).is_large
+    leases.let_counts_fade()
+    if leases.limit.allows_long:
+        leases.limit.tick(now_ms)
+        for partition, length_ms in enumerate(leases.lengths.revise(now_ms)):
+            leases.held[partition].length_ms = length_ms
+        is_rare = is_rare or leases.lengths.wanted_ms != 0
+    elif leases.roster.farthest_ms:
+        is_rare = False
+    leases.period_ms = RARE_RENEW_MS if is_rare else RENEW_MS
+    leases.renew_ms = now_ms + leases.period_ms
+    return 0
+
+
+cdef inline bint is_first(Leases leases, Plan plan) except -1:
+    return leases.roster.preferred(plan, QUORUM) == leases.roster.me
 
 
 cdef bint waits_for_holder(Plan plan, int level) except -1:
@@ -677,55 +727,3 @@ cdef bint waits_for_holder(Plan plan, int level) except -1:
 
 cdef inline bint is_among(int member, uint32_t positions, Plan plan) noexcept:
     return positions != 0 and plan.position(member) >= 0 and positions >> plan.position(member) & 1
-
-
-# -- invariants: none reads a clock, since `until_ms` is 0 once a lease was seen to be over ---
-
-cdef int check_vacant(Leases leases, int partition, int member) except -1:
-    """A replica gives the lease of a partition to one holder at a time."""
-    if leases.given[partition].until_ms:
-        leases.env.halt(f"member {member} gets the lease of partition {partition} before the last is over")
-    return 0
-
-
-cdef int check_starts(Leases leases, int partition) except -1:
-    """A replica gives no lease while one may run that it has forgotten in a restart."""
-    cdef Given* given = &leases.given[partition]
-    cdef uint64_t earliest_end_ms = leases.free_ms + LEASE_MS
-    if 0 < given.until_ms < earliest_end_ms or 0 < given.shared_ms < earliest_end_ms:
-        leases.env.halt(f"a lease of partition {partition} was given too soon after the start")
-    return 0
-
-
-cdef int checked_name(Leases leases, int partition, int coordinator, int named) except -1:
-    """Return `named`. An acknowledgement names all who may read alone, unless they know of the write."""
-    cdef Given* given = &leases.given[partition]
-    cdef int i
-    if given.until_ms and is_left_out(given.holder, coordinator, named) and given.holder != leases.roster.me:
-        leases.env.halt(f"an acknowledgement leaves out the lease holder of partition {partition}")
-    for i in range(SHARES_MAX):
-        if given.shares[i].until_ms and is_left_out(given.shares[i].member, coordinator, named):
-            leases.env.halt(f"an acknowledgement leaves out who shares the lease of partition {partition}")
-    return named
-
-
-cdef inline bint is_only_reader(const Given* given, int member) noexcept:
-    """The usual case of `checked_name`, which spares a call."""
-    cdef int i
-    for i in range(SHARES_MAX):
-        if given.shares[i].until_ms:
-            return False
-    return given.holder == member or not given.until_ms
-
-
-cdef inline bint is_left_out(int reader, int coordinator, int named) noexcept:
-    return reader != coordinator and named != ANYBODY and not 0 != named == reader + 1
-
-
-cdef inline int check_epoch(Leases leases, Plan plan) except -1:
-    """A holder keeps no promise across a change of replicas. A request may still have an older plan."""
-    cdef uint32_t since = leases.held[plan.partition].since
-    if since != plan.since and plan is leases.roster.plans[plan.partition]:
-        leases.env.halt(f"partition {plan.partition} is read alone in epoch {plan.since}, by promises of "
-                        f"epoch {since}")
-    return 0

@@ -38,3 +38,5 @@ COPIED_DOTS = 3
 SHARED_USERS = 4               # outside the standalone mode
 SHARED_LEVELS = 4
 REPEATED_EXPIRY_VOTES = 4
+LONG_LEASES = 4
+COMPACT_RENEWALS = 4

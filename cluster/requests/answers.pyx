@@ -222,6 +222,8 @@ cdef class Answers:
         clear_header(&header)
         if frame.header.since != 0 and frame.kind != SWEEP and status != STALE:
             self.name_holder(member, frame, status, &header)
+        elif frame.kind == SWEEP and frame.header.flags & INSISTS:
+            header.lease_left_ms = self.leases.left_ms()
         if frame.header.flags & QUIET:
             return 0
         header.request, header.sent_hlc = frame.header.request, self.clock.last

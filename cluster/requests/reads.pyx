@@ -18,6 +18,7 @@ from functools import partial
 
 cimport cython
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
+from cluster.bus.roster cimport has_local_log
 from cluster.bus.wire cimport (
     HINTED, INTENT, NOTHING, READ, REFUSED, SOLE, VERSION, Frame, Header, complaint_in, make_frame, row_in,
     version_frame, zero,
@@ -275,6 +276,8 @@ cdef class Reads(Course):
                 header.request, header.sent_hlc = request.id, self.clock.last
                 header.since = plan.since
                 header.flags = request.flags & INTENT if self.leases.wanted else 0
+                if header.flags & INTENT and not has_local_log(plan, request.level):
+                    header.timeout_ms = self.leases.held[plan.partition].length_ms
                 frame = make_frame(READ, &header, PyBytes_AS_STRING(request.key),
                                    PyBytes_GET_SIZE(request.key), b"", 0)
             if self.env.send(plan.members[i], frame):

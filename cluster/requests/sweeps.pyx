@@ -164,7 +164,8 @@ cdef class Sweeps(Course):
             self.replica.sweep(request.key[0], request.hlc, request.actor)
             self.holds.admit(request.key[0], request.hlc)
             if request.state == INSISTING:
-                request.lease_left_ms = max(request.lease_left_ms, self.leases.give_anew() or 0)
+                self.leases.give_anew()
+                request.lease_left_ms = max(request.lease_left_ms, self.leases.left_ms())
             if self.roster.me in answers.members:
                 tally.ask(OWN)
                 answers.ask(self.roster.me)

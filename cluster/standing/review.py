@@ -10,6 +10,8 @@ from cluster.standing.format import numbers_in, set_of
 from cluster.standing.inquiry import Inquiry
 
 PERIOD_MS = 2000               # while anything is written
+PERIOD_MS_PER_MEMBER = 400     # each inquiry asks all members, so routine ones are rarer among many
+PERIOD_MS_MAX = 40_000         # proofs still count as recent (completeness.py)
 BEHIND_PERIOD_MS = 200
 SETTLE_MS = 3000               # after a member came or went, clients have the node to themselves
 PASS_MS = 10_000               # between two passes that fetch the partitions without a proof
@@ -27,6 +29,7 @@ class Reviews:
         self.missed = 0
         self.is_away = True                    # it has not heard a majority since its start, or has lost it
         self.is_inquiring = self.is_fetching = False
+        self.has_absent = False                # a replica of its partitions has missed the last inquiry
         self.welcomes: dict[int, Callable[[], None]] = {}
         self.due_ms = self.began_ms = self.fetch_ms = 0
         self.writes = self.written_hlc = 0     # the replica's count, and when it has last changed
@@ -60,13 +63,18 @@ class Reviews:
         """Have an inquiry made within a period."""
         self.due_ms = min(self.due_ms, self.began_ms + PERIOD_MS)
 
+    def request_routine(self) -> None:
+        """Have an inquiry made that only keeps the proofs recent."""
+        period_ms = min(PERIOD_MS_PER_MEMBER * len(self.inquiries.holdings.members), PERIOD_MS_MAX)
+        self.due_ms = min(self.due_ms, self.began_ms + max(PERIOD_MS, 0 if self.has_absent else period_ms))
+
     def tick(self, now_ms: int) -> None:
         if self.writes != self.coordinator.replica.writes:
             self.writes, self.written_hlc = self.coordinator.replica.writes, self.env.clock.now_ms << 16
-            self.request()
+            self.request_routine()
         if self.marks != self.coordinator.leases.marked:       # a proof may spare the readers that
             self.marks = self.coordinator.leases.marked
-            self.request()
+            self.request_routine()
         if (now_ms >= self.due_ms or self.welcomes) and not self.is_inquiring and self.env.clock.agreed:
             welcomes, self.welcomes = list(self.welcomes.values()), {}
             self.is_inquiring, self.began_ms, self.due_ms = True, now_ms, NEVER
@@ -81,14 +89,17 @@ class Reviews:
             self.missed |= suspect
         self.is_away &= bool(holdings.shared & ~holdings.with_majority(dict.fromkeys(inquiry.answers, 0)))
         self.is_inquiring = False
+        self.has_absent = bool(holdings.shared & holdings.held_by(inquiry.absent))
         self.completeness.save()
         self.changed()
         for then in welcomes:
             then()
         if self.missed & inquiry.certain:
             self.due_ms = min(self.due_ms, self.began_ms + BEHIND_PERIOD_MS)
-        elif self.missed or self.is_away or inquiry.settled_hlc <= self.written_hlc:
+        elif self.missed or self.is_away:
             self.request()
+        elif inquiry.settled_hlc <= self.written_hlc:
+            self.request_routine()
         self.fetch_some(finding, unproved & inquiry.certain & ~finding.owed & ~self.inquiries.refilling())
 
     def fetch_some(self, finding: Finding, unproved: int) -> None:

@@ -70,6 +70,8 @@ SWEEP_HOLD = Timer(500, 2)             # commands wait for the end of a flush, w
 # -- leases -----------------------------------------------------------------------------------
 
 LEASE = Timer(400, 0.85)               # that a holder asks for; its grantors have a maximum
+GAPS_AGAIN = Timer(1000, 2)            # for the replicas to end their writes, and tell their gaps
+HANDOVER = Timer(600, 2)               # for a read lease to end, and the next holder to get it
 
 # -- the commit log ---------------------------------------------------------------------------
 

@@ -14,6 +14,7 @@ from functools import partial
 from types import SimpleNamespace
 
 from cluster.environment import Environment
+from cluster.leases.limit import FILE as LEASE_LIMIT_FILE
 from cluster.members import membership
 from cluster.node import ClusterNode, Options
 from cluster.placement.keys import HINTS_FIRST
@@ -74,6 +75,7 @@ class Node(Environment, membership.Events):
             self.options(), document=document, votes=self.machine.files.get(VOTES, b""),
             seeds=list(self.world.numbers)[:options.founders] if options.changes else (),
             gossip=membership.Options(period_ms=options.gossip_ms), events=self,
+            lease_limit=self.machine.files.get(LEASE_LIMIT_FILE),
             is_suspect=self.machine.is_suspect and self.world.canary.suspects())
         self.replica, self.coordinator = self.whole.replica, self.whole.coordinator
         self.whole.standings.disk_judge.disk = self.machine.disk

@@ -14,6 +14,7 @@ import os
 import random
 
 from cluster.bus.wire import BadFrame
+from cluster.leases.limit import FILE as LEASE_LIMIT_FILE
 from cluster.members.detector import period_of
 from cluster.members.founding import Settings
 from cluster.members.gossip_format import BadGossip
@@ -98,7 +99,8 @@ class ClusterShell(Events):
                                          config.get("cluster-partitions")),
                               config.get("cluster-version") or NEWEST),
             gossip=GossipOptions(period_ms=period_of(config.get("cluster-node-timeout"))), events=self,
-            promised=promised_version(self.directory), is_suspect=self.unsynced.is_suspect)
+            promised=promised_version(self.directory), is_suspect=self.unsynced.is_suspect,
+            lease_limit=read_file(self.path_of(LEASE_LIMIT_FILE)))
         self.driver.timekeeper = self.cluster_node.timekeeper
         self.membership, self.coordinator = self.cluster_node.membership, self.cluster_node.coordinator
         self.disk_judge = self.cluster_node.standings.disk_judge
@@ -238,6 +240,7 @@ class ClusterShell(Events):
         return (document is not None and document.is_at_rest and not document.unsettled
                 and not self.member.blocked.pending_pops.pops and self.disk_judge.is_at_rest
                 and not self.cluster_node.repairer.has_work_due()
+                and self.environment.steady_ms() >= self.coordinator.leases.distant_ms
                 and all(map(self.coordinator.roster.is_alive, self.member.others()))
                 and self.peers.are_sound())
 

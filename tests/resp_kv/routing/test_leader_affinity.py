@@ -4,7 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.bus.affinity import EXPIRY_MS, HANDOVER_MS, IDLE_MS, PAUSE_MS, PERIOD_MS
+from cluster.bus.affinity import EXPIRY_MS, IDLE_MS, PAUSE_MS, PERIOD_MS
+from cluster.timing.timers import HANDOVER
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes
 
 RATE = 100
@@ -209,5 +210,5 @@ def test_a_set_for_the_former_coordinator_is_not_lost_to_the_new_leader(nodes, i
     nodes.lose_frames()
     nodes.deliver_late(sorted(nodes.lost, key=lambda sent: sent[-1][8:9] != b"V"))
     assert (nodes.finish(counted), nodes.finish(written)) == (2, b"OK")
-    nodes.wait_ms(HANDOVER_MS)
+    nodes.wait_ms(HANDOVER.near_ms)
     assert nodes.ask(1, "GET n") == b"50"

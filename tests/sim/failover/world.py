@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from cluster.bus.work import NO_WORK, PROMISE_AFTER_MS
+from cluster.bus.work import NO_WORK
 from cluster.placement.partitions import partition_of
 from tests.sim.failover.canaries import CANARIES
 from tests.sim.failover.checker import check_register
@@ -43,7 +43,8 @@ class BusyNode(BankNode):
         self.first_signal_ms = self.loop.now_ms + SIGNAL_MS
         self.inbox.insert(0, (self.end_long_turn, (self.work,)))
         self.machine.pause(duration_ms)
-        self.after(SIGNAL_MS, self.signal, self.work, self.promise, self.loop.now_ms + PROMISE_AFTER_MS)
+        self.after(SIGNAL_MS, self.signal, self.work, self.promise,
+                   self.loop.now_ms + self.coordinator.roster.work.promise_after_ms)
 
     def signal(self, work, promise, promises_ms):
         if self.loop.now_ms >= self.busy_until_ms:

@@ -1,0 +1,68 @@
+"""No lease is longer than the file on the disk says, and a start waits for as long."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from cluster.leases.limit import UNUSED_MS, LeaseLimit
+
+
+class Process:
+    """Its files reach the disk when the test says so."""
+
+    def __init__(self, stored, dcs="abc", version=4, is_new=False):
+        self.now_ms, self.file, self.pending = 0, stored, []
+        self.limit = LeaseLimit(self, self, stored)
+        self.learn(dcs, version, is_new)
+
+    def learn(self, dcs, version, is_new=False):
+        members = [SimpleNamespace(dc=dc) for dc in dcs]
+        self.limit.use_document(SimpleNamespace(cluster_version=version, members=members), is_new)
+
+    def steady_ms(self):
+        return self.now_ms
+
+    def keep(self, _name, content, then):
+        self.pending.append((content, then))
+
+    def write(self):
+        self.file, then = self.pending.pop(0)
+        then()
+
+
+@pytest.mark.parametrize(("start", "wait_ms"), [
+    ((b"400\n",), 408), ((b"1000\n",), 1020), ((b"1000\n", "aaa", 3), 1020), ((b"",), 1020),
+    ((b"4\xff0",), 1020), ((None,), 1020), ((None, "aaa"), 408), ((None, "abc", 3), 408),
+    ((None, "abc", 4, True), 408)])
+def test_the_wait_after_a_start(start, wait_ms):
+    assert Process(*start).free_ms == wait_ms
+
+
+@pytest.mark.parametrize("before", [("aaa", 4), ("aab", 3)])
+def test_a_long_lease_needs_the_upgrade_a_second_centre_and_the_file(before):
+    process = Process(None, *before)
+    assert process.limit.grant(800) == 400 and not process.pending
+    process.learn("aab", 4)
+    assert process.limit.grant(800) == 400 and process.free_ms == 408
+    process.write()
+    assert process.limit.grant(800) == 800 and process.file == b"1000\n"
+
+
+def test_a_lower_limit_holds_before_it_is_stored():
+    process = Process(b"1000\n")
+    process.now_ms = 1
+    assert process.limit.grant(800) == 800
+    process.limit.tick(UNUSED_MS)
+    assert not process.pending
+    process.limit.tick(UNUSED_MS + 1)
+    assert process.limit.grant(800) == 400
+    process.write()
+    assert process.limit.grant(800) == 400 and process.file == b"400\n"
+
+
+def test_a_lost_file_is_not_replaced_before_the_wait_is_over():
+    process = Process(None)
+    process.limit.tick(1019)
+    assert not process.pending
+    process.limit.tick(1020)
+    assert process.pending

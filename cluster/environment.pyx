@@ -99,6 +99,14 @@ cdef class Environment:
         """Whether an answer would still find the connection on which the request came, as far as is known."""
         return True
 
+    def takes_requests(self):
+        """Return whether other nodes' requests are read now. They are not while the store lacks room."""
+        return True
+
+    def has_backlog(self, member):
+        """Return whether so much is unsent to a member that more would soon make clients wait."""
+        return False
+
     # -- the same doors for Python: to be called ... ------------------------------------------
 
     def send_to(self, member, frame):

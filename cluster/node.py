@@ -31,7 +31,7 @@ from cluster.members.detector import DOWN
 from cluster.members.founding import Settings
 from cluster.members.timekeeper import Timekeeper
 from cluster.mending.mender import Mender
-from cluster.placement.cluster_version import OLDEST, PATCHES
+from cluster.placement.cluster_version import CENTRE_RELAY, OLDEST, PATCHES
 from cluster.placement.document import DOCUMENT_FILE
 from cluster.placement.member import GONE
 from cluster.quorum import levels
@@ -180,6 +180,7 @@ class ClusterNode(membership.Events):
         self.hints.use_members(count, gone)
         self.shipping.cluster_version = document.cluster_version
         self.coordinator.env.store.allow_patches(document.cluster_version >= PATCHES)
+        self.coordinator.roster.centre_relay.sender.is_allowed = document.cluster_version >= CENTRE_RELAY
         self.repairer.use_plans(plans, document.assignments, document.dead)
         self.mender.on_loss()
         self.repairer.transfers.use_document(document, me)

@@ -16,6 +16,7 @@ before anything is done with it, since a peer may be broken.
 """
 
 from cluster.bus.results cimport OVERTAKEN, PAIRED, SUCCESS
+from cluster.bus.silence cimport MEMBERS_MAX
 from cluster.placement.keys cimport SLOTS, is_stored_key
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport check_record
@@ -208,6 +209,11 @@ cdef int check_frame(const Frame* frame) except -1:
         need(status <= STORED and frame.header.level != 0)
     elif kind == COMPLETED:
         need(frame.body_bytes != 0 and frame.body_bytes % NOTICE_BYTES == 0)
+    elif kind == RELAYED:
+        need(frame.key_bytes % 2 == 0 and frame.key_bytes < 2 * MEMBERS_MAX
+             and frame.header.member < MEMBERS_MAX)
+    elif kind == RELAY_REPORT:
+        need(frame.key_bytes % 8 == 0 and frame.body_bytes % 8 == 0)
     elif kind == LOAD:
         need(frame.header.since == 0 and frame.body_bytes == 0)
     elif kind == CONSULT or kind == CONSULTED:

@@ -46,6 +46,7 @@ from cluster.quorum.plan import Plan
 from cluster.repair.transfers import HINTS, Report, Throughput
 from cluster.requests.request import Sink
 from cluster.storage.replica import COLD
+from cluster.timing import timers
 from cluster.versions.state import DamagedState
 
 STORED_KEY_BYTES_MAX = PREFIX_BYTES + KEY_BYTES_MAX - HINT_PREFIX_BYTES
@@ -55,9 +56,7 @@ READ_AHEAD_MAX = 4096             # hints of one lane that are read at once
 BATCH_BYTES = 1 << 20             # no more pages are added to a batch of this size
 LANES_AT_ONCE = 16                # looked into in one turn
 HINT_RECORDS = 1.5                # what a hint costs for the pace: stored there, and taken away here
-QUICK_MS = 10                     # a batch that takes longer shows that the target is busy
 REST, REST_MS_MAX = 9, 1000
-TIMEOUT_MS = 5000
 SOME = -2                         # the partition of a plan for some members and several partitions
 
 
@@ -359,7 +358,8 @@ class Replay:
         self.began_ms = self.env.monotonic_ms
         self.wait_ms = coordinator.pace.spend(HINT_RECORDS * len(versions) + records_in(
             sum([len(version.value) for version in versions])), REST_MS_MAX)
-        coordinator.write_to(plan, [as_written(version) for version in versions], TIMEOUT_MS,
+        timeout_ms = self.env.timers.among(timers.HINTS, plan.replicas)
+        coordinator.write_to(plan, [as_written(version) for version in versions], timeout_ms,
                              HandedOver(self, versions), ALL if plan.partition == SOME else QUORUM)
 
     def answered(self, found, request):
@@ -376,7 +376,7 @@ class Replay:
         took_ms = self.env.monotonic_ms - self.began_ms
         self.way_ms = min(self.way_ms, took_ms)
         took_ms -= self.way_ms
-        rest_ms = REST * took_ms if took_ms > QUICK_MS else 1
+        rest_ms = REST * took_ms if took_ms > self.env.timers.of(timers.HINTS_QUICK, self.target) else 1
         return min(REST_MS_MAX, max(rest_ms, self.wait_ms))
 
     def handed_over(self, versions):

@@ -17,7 +17,7 @@ from cluster.bus.silence cimport MEMBERS_MAX
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPEND, APPENDED, BUNDLE, COMPARE, COMPARED, COMPLETED, CONSULT, CONSULTED, DISK_FULL,
     EXECUTE, FORWARD, GAPS, GAPS_ARE, GRANTED, LEASE, LOAD, NOT_BEGUN, OUTCOME, READ, REPLY, STANDING,
-    VERSION, VOTE, VOTED, WRITE, check_frame, take_frame,
+    VERSION, VOTE, VOTED, WRITE, RELAYED, RELAY_REPORT, check_frame, take_frame,
 )
 from cluster.bus.work cimport NO_WORK
 from cluster.leases.gaps cimport Gaps
@@ -33,6 +33,7 @@ from cpython.list cimport PyList_GET_ITEM
 from cluster.bus.affinity import Affinity
 from cluster.bus.behind import Behind
 from cluster.bus.pace import Pace
+from cluster.centre_relay.centre_relay import CentreRelay
 from cluster.quorum import levels
 from cluster.requests.overtaking import Overtaking
 from cluster.requests.takeover import HedgedWrites
@@ -67,6 +68,7 @@ cdef class Coordinator:
         self.env, self.replica, self.clock = env, replica, env.clock
         self.pace, self.behind, self.defaults = Pace(env.busy_share), Behind(env), Defaults()
         self.roster, self.commits = Roster(env, self.defaults), Commits(self.defaults)
+        self.roster.centre_relay = CentreRelay(env, self.roster, self.receive_bytes)
         self.requests = Requests(env, self.roster, self.defaults, self.behind)
         self.leases = Leases(env, self.roster, replica, Gaps(self.roster, replica, self.requests))
         self.affinity = Affinity(env, self.roster, replica, self.leases.gaps)
@@ -239,6 +241,14 @@ cdef class Coordinator:
             return self.consulting.receive_questions(link, frame)
         if kind == LEASE or kind == GRANTED or kind == GAPS or kind == GAPS_ARE:
             return self.leases.receive(member, link, frame)
+        if kind == RELAYED:
+            self.roster.centre_relay.receive(
+                member, link, frame.header, frame.key[:frame.key_bytes], frame.body[:frame.body_bytes])
+            return 0
+        if kind == RELAY_REPORT:
+            self.roster.centre_relay.receive_report(
+                member, frame.header.request, frame.key[:frame.key_bytes], frame.body[:frame.body_bytes])
+            return 0
         if kind == LOAD:
             self.affinity.receive(member, frame.header.annotation, frame.header.flags)
             return 0
@@ -316,7 +326,7 @@ cdef class Coordinator:
             "silent_members": sum([roster.is_silent(member) for member in range(len(roster.members))]),
             "usual_read_ms": f"{requests.usual_ms:.2f}", "usual_far_read_ms": f"{requests.far_usual_ms:.2f}",
             "consulted_reads": self.consulting.asked, "unanswered_reads": self.consulting.unanswered,
-            **self.leases.stats(),
+            **self.leases.stats(), **roster.centre_relay.stats(),
             "background_rate": round(self.pace.rate), "background_credit": round(self.pace.tokens),
             "replica_writes": self.replica.writes, "replica_merges": self.replica.merges,
             "replica_superseded": self.replica.superseded,

@@ -22,6 +22,7 @@ from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, HINTED, MISSED, OUTCOME, SOLE, STRICT, SUPERSEDED,
     TOMBSTONE, WRITE, Frame, Header, bundle_body, complaint_in, make_frame,
 )
+from cluster.centre_relay.fanout cimport ask_replicas
 from cluster.errors import StoreError
 from cluster.leases.coverage cimport has_all
 from cluster.leases.grants cimport VETO
@@ -250,16 +251,9 @@ cdef class Writes(Course):
     cdef int send_to(self, Write request, uint32_t positions, bint is_spare) except -1:
         """Send it to the other replicas among these that are alive."""
         cdef Plan plan = request.plan
-        cdef bytes frame = None
-        cdef int i
-        for i in range(plan.count):
-            if i != plan.mine and positions >> i & 1 and self.roster.alive[plan.members[i]]:
-                if frame is None:
-                    frame = self.frame_of(request, 0)
-                if (self.env.send_soon(plan.members[i], frame) if is_spare
-                        else self.env.send(plan.members[i], frame)):
-                    self.roster.silence.asked(plan.members[i], self.env.monotonic_ms)
-                    request.tally.ask(1 << i)
+        positions &= self.roster.living(plan) & ~(1 << plan.mine if plan.mine >= 0 else 0)
+        if positions:
+            request.tally.ask(ask_replicas(self.roster, plan, positions, self.frame_of(request, 0), is_spare))
         return 0 if request.exposure == FINAL else request.note_sent(request.tally.open)
 
     # -- this node's own replica --------------------------------------------------------------

@@ -63,6 +63,7 @@ UNRESPONSIVE = Timer(400, 2)           # and then its commands go to the next re
 # -- requests ---------------------------------------------------------------------------------
 
 HEDGE = Timer(10, 1)                   # before another replica is asked, at least
+CENTRE_RELAY = Timer(100, 1)           # for a relayed frame or its relay, before the sender goes directly
 LEADER_HEARS = Timer(200, 1)           # for a leader to answer a plain write, before the replicas judge it
 SWEEP_ANSWER = Timer(50, 1)            # for the last members, before a flush waits out their leases
 SWEEP_HOLD = Timer(500, 2)             # commands wait for the end of a flush, whose node may be lost
@@ -86,6 +87,9 @@ BETWEEN_DOCUMENTS = Timer(0, 1)        # in which others can begin a ballot befo
 GATHERED_STEPS = Timer(3000, 6)        # beyond its pauses, until a node proposes its steps itself
 
 # -- repair and standing ----------------------------------------------------------------------
+
+HINTS = Timer(5000, 5)                 # for a batch of hints to be stored
+HINTS_QUICK = Timer(10, 0.33)          # one that is slower than the quickest by more shows a busy target
 
 # -- commands ---------------------------------------------------------------------------------
 

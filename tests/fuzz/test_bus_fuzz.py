@@ -17,7 +17,7 @@ from resp_kv.shell.sockets.link import Link
 from tests.fuzz.rounds import rounds
 
 SEED = os.environ.get("FUZZ_SEED", "1")
-KINDS = "WARVFOXYTDGPQHICJELBZlgmnpq?\x00"
+KINDS = "WARVFOXYTDGPQHICJELBZlgmnopqx?\x00"
 FRAGMENTS = [b"*4\r\n$1\r\n", b"$62\r\n", b"$0\r\n\r\n", b"$-1\r\n", b"$67108865\r\n", b"$99999999999\r\n",
              b"*3\r\n", b"\r\n", b"\r", b"$", b"0", b"\x00" * 8, b"\xff" * 58, b"PING\r\n", b"$1\r\nG\r\n"]
 NONCE = b"0123456789abcdef" * 2

@@ -128,7 +128,7 @@ class Network:
             return
         if self.world.trace.lines is not None:
             self.world.trace.note(f"node {other}", f"from {one}", frame)
-        node.deliver(node.frame_arrives, one, (link, epoch), frame)
+        node.deliver(node.frame_is_read, one, (link, epoch), frame)
 
     def gossip(self, node, target, payload):
         """A message of the membership, on a connection of its own."""
@@ -249,6 +249,7 @@ class Network:
         if link.epoch == epoch and link.acceptor is not None:
             node, link.acceptor = link.acceptor, None
             if not node.stopped:
+                node.deliver(node.receiver.link_ended, (link, epoch))
                 node.deliver(node.member.on_incoming_down, link.source)
 
     def tell(self, link, alive):

@@ -13,6 +13,7 @@ from contextlib import suppress
 from functools import partial
 from types import SimpleNamespace
 
+from cluster.centre_relay.receiver import NEVER_HELD
 from cluster.environment import Environment
 from cluster.leases.limit import FILE as LEASE_LIMIT_FILE
 from cluster.members import membership
@@ -40,7 +41,7 @@ class Node(Environment, membership.Events):
     # Attributes in a dict are slow to reach in a subclass of a compiled class.
     __slots__ = ("world", "loop", "machine", "engine", "number", "generation", "chance", "inbox", "frames",
                  "answers", "replies", "held", "waking", "stopped", "syncing", "stepped", "whole",
-                 "coordinator", "members")
+                 "coordinator", "members", "receiver")
 
     def __init__(self, world, machine, engine):
         self.world, self.machine, self.engine = world, machine, engine
@@ -78,6 +79,7 @@ class Node(Environment, membership.Events):
             lease_limit=self.machine.files.get(LEASE_LIMIT_FILE),
             is_suspect=self.machine.is_suspect and self.world.canary.suspects())
         self.replica, self.coordinator = self.whole.replica, self.whole.coordinator
+        self.use_centre_relay(self.coordinator.roster.centre_relay)
         self.whole.standings.disk_judge.disk = self.machine.disk
         self.engine.schedule.make_filter = self.make_filter
         self.hints, self.repairer, self.locks = self.whole.hints, self.whole.repairer, self.whole.locks
@@ -92,6 +94,10 @@ class Node(Environment, membership.Events):
             part.due_ms = self.monotonic_ms + self.random.uniform(0, options.repair_interval_ms)
         if options.gossip:
             self.whole.membership.start()
+
+    def use_centre_relay(self, relay):
+        self.receiver, relay.receiver.deliver = relay.receiver, self.frame_arrives
+        relay.sender.frame_bytes_min = self.world.options.relayed_bytes_min
 
     def make_filter(self, probe, now_ms):
         return ClusterItemFilter(probe, len(self.whole.plans))
@@ -124,7 +130,7 @@ class Node(Environment, membership.Events):
         self.stopped = True
         self.coordinator.requests.abandon()
         self.world = self.store = self.replica = self.coordinator = self.engine = None
-        self.whole = self.hints = self.repairer = None
+        self.whole = self.hints = self.repairer = self.receiver = None
         self.inbox, self.held, self.locks, self.syncing = [], [], None, None
 
     # -- the doors of Environment --------------------------------------------------------------
@@ -312,6 +318,12 @@ class Node(Environment, membership.Events):
         self.whole.tick()
 
     # -- what arrives --------------------------------------------------------------------------
+
+    def frame_is_read(self, member, link, frame):
+        if self.receiver.queues and link in self.receiver.queues and frame[8] not in NEVER_HELD:
+            self.receiver.hold(link, frame)
+        else:
+            self.frame_arrives(member, link, frame)
 
     def frame_arrives(self, member, link, frame):
         if member not in self.members or self.world.canary.tampers(self, member, link, frame):

@@ -6,6 +6,7 @@ sort of fault and storms all occur.
 
 from dataclasses import dataclass, field
 
+from cluster.centre_relay.sender import FRAME_BYTES_MIN
 from cluster.placement.cluster_version import NEWEST
 from tests.sim.clock import stream
 from tests.sim.faults import KINDS, draw_bad_disks, draw_schedule
@@ -50,6 +51,7 @@ class Options:
     distance_ms: float = 0                 # that a frame takes longer between two of them
     jitter: float = 0                      # up to this share of the distance comes on top
     is_distant: bool = False               # these three were drawn by distance.py
+    relayed_bytes_min: int = FRAME_BYTES_MIN       # of a frame that crosses to a centre once
     loss: float = 0.0
     doubles: float = 0.0
     stragglers: float = 0.0
@@ -178,6 +180,7 @@ def draw_options(seed, **changes):
     options.documents = stream(seed, "documents").choice((0, 0, 1, 3, 10))
     options.handovers = stream(seed, "handovers").choice((0, 0, 0, 1, 3, 8))
     options.log_bytes = stream(seed, "log").choice((4 << 10, 16 << 10, 32 << 10, 32 << 10))
+    options.relayed_bytes_min = stream(seed, "relay").choice((0, 0, 130, 200))
     options.sharing = stream(seed, "sharing").random() < 0.7
     options.annotating = stream(seed, "annotations").choice((0, 0.1, 0.2, 0.5))
     if options.weather == "islands":

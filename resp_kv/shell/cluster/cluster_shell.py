@@ -116,6 +116,7 @@ class ClusterShell(Events):
         self.ticker = Ticker(self.driver.sleepers, self.node, self.cluster_node, self.tick, self.is_at_rest)
         self.loop.set_exception_handler(self.on_exception)
         self.driver.coordinator = self.coordinator
+        self.coordinator.roster.centre_relay.receiver.deliver = self.driver.deliver
         self.driver.after_pause = self.coordinator.requests.discount_pause
         self.shared.store.damage.hindrance = lambda: self.cluster_node.mender.complaint
         self.server.background.garbage = self.cluster_node.garbage
@@ -444,6 +445,7 @@ class ClusterShell(Events):
     def link_lost(self, link, reason):
         self.ticker.end_rest()
         self.busy.link_lost(link)
+        self.coordinator.roster.centre_relay.receiver.link_ended(link)
         if link.member >= 0 and not link.outgoing:
             self.member.on_incoming_down(link.member, was_last=not self.peers.has_called(link.member))
         if link.member >= 0 and link.outgoing and self.environment.links[link.member] is link:

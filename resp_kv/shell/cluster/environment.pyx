@@ -2,8 +2,9 @@
 
 from time import thread_time_ns
 
+from cluster.bus.wire cimport ACKNOWLEDGE
 from resp_kv.node.traffic cimport boot_ms
-from resp_kv.shell.sockets.link cimport Link
+from resp_kv.shell.sockets.link cimport KIND_AT, Link
 
 from resp_kv.resp.held import HeldBytes
 from resp_kv.shell.cluster.busy_time import BusyTime
@@ -35,6 +36,8 @@ cdef class ShellEnvironment(Environment):
         if not to.add(frame):
             self.driver.close_link(to, "it takes no more answers")
             return 0
+        if frame[KIND_AT] == ACKNOWLEDGE:      # its write may have waited since an earlier turn
+            to.wrote = True
         self.driver.touch_link(to)
         return 0
 
@@ -75,6 +78,13 @@ cdef class ShellEnvironment(Environment):
 
     def stands(self, link):
         return not link.closed
+
+    def takes_requests(self):
+        return self.driver.has_room()
+
+    def has_backlog(self, member):
+        link = self.links[member] if member < len(self.links) else None
+        return link is not None and link.has_backlog
 
     def walk(self, walk, done):
         self.walker.start(self.store.walk(walk), walk, done)

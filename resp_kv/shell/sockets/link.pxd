@@ -5,6 +5,7 @@ from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.shell.sockets.stream cimport Stream
 
 cdef enum:
+    KIND_AT = 8                        # in the bytes of a frame
     STRANGER_BYTES_MAX = 4096          # before the handshake is done
     # Unsent requests: how many there may be before clients that write have to wait; how many a peer gets that
     # reads no more, which is then as good as gone; and in all, since one command may be long.
@@ -31,6 +32,7 @@ cdef class Link:
     cdef Py_ssize_t stashed, stash_capacity
     cdef bytearray parts               # of a long frame, as far as they have come; or None
     cdef object peers
+    cdef object receiver               # of the centre relay, once that has used this link; or None
     cdef bint listed                   # driver: in the list of links with output
     cdef bint wrote                    # a version was stored since the driver last looked
     cdef bint drops_writes             # the memory has writes that the log lacks: see `handle`
@@ -42,6 +44,7 @@ cdef class Link:
     cdef int still_looks               # since it has taken anything
     cdef int receive(self, const char* text, Py_ssize_t count, Coordinator coordinator) except -1
     cdef int handle(self, const Frame* frame, Coordinator coordinator) except -1
+    cdef int dispatch(self, const Frame* frame, Coordinator coordinator) except -1
     cdef Py_ssize_t take(self, const char* text, Py_ssize_t count, Coordinator coordinator) except -1
     cdef int keep(self, const char* text, Py_ssize_t count) except -1
     cdef int join_part(self, const Frame* part, Coordinator coordinator) except -1

@@ -12,7 +12,7 @@ are its bytes in order. Each has the whole length as its annotation.
 
 from cluster.bus.wire cimport (
     COMPARE, CONSULT, CONSULTED, EXECUTE, FRAME_BYTES_MAX, GOSSIP, LEASE, READ, STANDING, VERSION, Header,
-    make_frame, take_frame, zero,
+    RELAYED, make_frame, take_frame, zero,
 )
 from cluster.storage.store cimport PREFETCH_MAX
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -20,11 +20,11 @@ from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy, memmove
 
 from cluster.bus.wire import LONG_FRAME_BYTES_MAX, BadFrame, may_be_long
+from cluster.centre_relay.receiver import NEVER_HELD
 from cluster.quorum.failure import Cause, refusal
 
 cdef enum:
     PART = 43                      # +
-    KIND_AT = 8                    # in the bytes of a frame
     SHORT_BYTES = 4096             # such a frame is never split
     STASH_BYTES_MAX = 2 * FRAME_BYTES_MAX
 
@@ -88,6 +88,15 @@ cdef class Link:
         return at
 
     cdef int handle(self, const Frame* frame, Coordinator coordinator) except -1:
+        """Take a frame, unless it has to wait behind one that comes through a relay."""
+        if self.receiver is None or self not in self.receiver.queues or frame.kind == PART or (
+                <unsigned char>frame.kind in NEVER_HELD):
+            return self.dispatch(frame, coordinator)
+        self.receiver.hold(self, make_frame(
+            frame.kind, &frame.header, frame.key, frame.key_bytes, frame.body, frame.body_bytes))
+        return 0
+
+    cdef int dispatch(self, const Frame* frame, Coordinator coordinator) except -1:
         if is_greeting(frame.kind):
             self.peers.greeted(self, chr(frame.kind), frame.body[:frame.body_bytes])
         elif not self.ready:
@@ -100,6 +109,9 @@ cdef class Link:
             if self.member >= 0:
                 self.peers.relayed(self, chr(frame.kind), dict(frame.header), frame.key[:frame.key_bytes],
                                    frame.body[:frame.body_bytes])
+        elif frame.kind == RELAYED and coordinator is not None and self.member >= 0:
+            self.receiver = coordinator.roster.centre_relay.receiver
+            coordinator.receive(self.member, self, frame)
         elif frame.kind == EXECUTE and coordinator is not None and 0 < frame.header.request <= self.withdrawn:
             coordinator.decline(self, frame.header.request, WITHDRAWN)
         elif coordinator is not None and self.member >= 0 and self.drops_writes:
@@ -215,6 +227,10 @@ cdef class Link:
         """Whether more may be read from it: no requests while many answers are unsent. Answers always, or two
         nodes could wait for each other."""
         return self.outgoing or self.out.unsent() <= answers_bytes_max
+
+    @property
+    def has_backlog(self):
+        return self.out.unsent() > backlog_bytes_max // 2
 
     @property
     def unsent_bytes(self):

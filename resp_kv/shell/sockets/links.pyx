@@ -14,6 +14,7 @@ so for another data centre.
 
 import logging
 
+from cluster.bus.wire cimport Frame, take_frame
 from libc.errno cimport errno as c_errno
 from resp_kv.shell.sockets.epoll cimport (
     EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, epoll_ctl, epoll_event,
@@ -118,22 +119,39 @@ cdef class Links(Turns):
         if count <= 0:
             return self.end_link(link, "the connection ended")
         self.read_clocks()
-        link.drops_writes = not link.outgoing and self.engine.refused is not None and self.engine.dirty()
+        link.drops_writes = drops_writes(self, link)
         try:
             link.receive(self.buffer, count, self.coordinator)
-        except (BadFrame, ValueError) as error:
+        except Exception as error:
+            self.fail_link(link, error)
+        if link.unsent_bytes:
+            self.touch_link(link)
+        return 0
+
+    def deliver(self, int _member, Link link, bytes text):
+        """Take a whole frame from the centre relay, as if it had just been read from a link."""
+        cdef Frame frame
+        if link.closed:
+            return
+        link.drops_writes = drops_writes(self, link)
+        try:
+            take_frame(text, len(text), &frame)
+            link.dispatch(&frame, self.coordinator)
+        except Exception as error:
+            self.fail_link(link, error)
+
+    def fail_link(self, Link link, error):
+        """End a connection whose frame has raised an exception."""
+        if isinstance(error, (BadFrame, ValueError)):
             log.warning("node %s at %s: %s; the connection is closed", link.node_id, link.address,
                         error)
             if link.ready:
                 self.node.note_fault()
             self.close_link(link, str(error))
-        except Exception:
+        else:
             self.node.note_fault()
-            log.exception("serving node %s failed, the connection is closed", link.node_id)
+            log.error("serving node %s failed, the connection is closed", link.node_id, exc_info=error)
             self.close_link(link, "internal error")
-        if link.unsent_bytes:
-            self.touch_link(link)
-        return 0
 
     @property
     def waits_for_room(self):
@@ -252,3 +270,7 @@ cdef class Links(Turns):
         if not link.closed and not link.stream.arm(events):
             self.close_link(link, "the connection broke")
         return 0
+
+
+cdef inline bint drops_writes(Links links, Link link) except -1:
+    return not link.outgoing and links.engine.refused is not None and links.engine.dirty()

@@ -1,8 +1,12 @@
 """One busy key in several data centres: histories pass at both levels, and fail without the fence."""
 
+from dataclasses import replace
+from itertools import count
+from unittest.mock import patch
 
 import pytest
 
+from cluster.centre_relay.sender import Sender
 from tests.sim.failover.centres import LAYOUTS, SITES, centres
 from tests.sim.history import OK
 from tests.sim.run import world_of
@@ -13,6 +17,16 @@ from tests.sim.run import world_of
 def test_a_history_passes(layout, level):
     world = world_of(centres(LAYOUTS.index(layout), layout, level)).run()
     assert sum(operation.result == OK for operation in world.operations) > 10
+
+
+@pytest.mark.slow
+def test_a_history_passes_while_relayed_frames_are_lost_doubled_and_reordered():
+    drawn = (centres(seed, "sets", "QUORUM") for seed in count())
+    options = next(options for options in drawn if options.nodes == 6)
+    options = replace(options, relayed_bytes_min=0, ordered=False, loss=0.03, doubles=0.1)
+    with patch.object(Sender, "go_around", autospec=True, side_effect=Sender.go_around) as go_around:
+        world_of(options).run()
+    assert go_around.called
 
 
 @pytest.mark.slow

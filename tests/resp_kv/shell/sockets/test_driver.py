@@ -11,6 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.bus.wire import frame_of
+from resp_kv.shell.cluster.environment import ShellEnvironment
 from resp_kv.shell.sockets.busy import serve_while_busy
 from resp_kv.shell.sockets.driver import Driver
 from resp_kv.shell.sockets.link import Link
@@ -309,6 +310,20 @@ def test_what_was_stamped_while_a_batch_took_long_is_not_from_the_future(served)
     assert len(times) == 2 and times[1][0] >= times[0][1] + 50
     for sock in sockets:
         sock.close()
+
+
+@pytest.mark.parametrize("kind, waits", [("A", True), ("V", False)])
+def test_an_acknowledgement_of_a_later_turn_waits_for_the_sync(served, kind, waits):
+    """Its write has waited for the disk, and other answers have left on that link meanwhile."""
+    assert answers(served, served.connect(), encode("SET", "a", "1")) == b"+OK\r\n"
+    ours, theirs = socket.socketpair()
+    served.sockets += [ours, theirs]
+    ours.setblocking(False)
+    link, environment = Link(None, False), ShellEnvironment(None, None, None, None)
+    served.driver.add_link(link, theirs)
+    environment.driver, served.driver.sync_always = served.driver, True
+    environment.as_turn(lambda: environment.answer_to(link, frame_of(kind)))
+    assert read(ours) == (b"" if waits else frame_of(kind))
 
 
 @pytest.mark.parametrize("outgoing", [True, False])

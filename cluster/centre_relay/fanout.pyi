@@ -1,0 +1,3 @@
+from typing import Any
+
+def excuse_silence(roster: Any, member: int) -> None: ...

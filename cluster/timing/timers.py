@@ -94,3 +94,13 @@ HINTS_QUICK = Timer(10, 0.33)          # one that is slower than the quickest by
 # -- commands ---------------------------------------------------------------------------------
 
 # -- messages ---------------------------------------------------------------------------------
+
+LISTENING_AGAIN = Timer(50, 1)         # before a member that has not answered is told again who listens
+UNREAD_NEWS = Timer(500, 2)            # for a node that has stalled to hear of the subscriptions of that time
+JOB_FENCE = Timer(1000, 1)             # for a job's messages, before its reply is given without them
+BUNDLE = Timer(200, 0.5)               # for a leader's bundle; less than its lease, so the next one is later
+COPIES = Timer(200, 1)                 # for the copies of a failed leader's bundle to arrive
+REGISTRATION = Timer(200, 1)           # for a replica to confirm that it tells of a partition's changes
+ANNOUNCEMENT = Timer(250, 0.5)         # a replica's note waits for the leader for one or two of these
+EXPIRY_AGREED = Timer(250, 0.5)        # for the other replicas' votes, before tracking clients are told
+EXPIRY_VOTES = Timer(2000, 1)          # for the same, before a replica reads the key

@@ -13,6 +13,7 @@ from resp_kv.errors import CommandError
 
 CHANGING_USERS = frozenset(("acl|setuser", "acl|deluser"))
 SAVING_USERS = frozenset(("acl|load", "acl|save", "config|rewrite"))
+LISTENING = frozenset(("subscribe", "psubscribe", "ssubscribe", "client|tracking"))
 
 
 def calls_of(client: Any) -> Any:
@@ -37,7 +38,7 @@ def asks_every_master(client: Any) -> bool:
 def propagate(client: Any) -> Generator[int, None, None]:
     """Wait until the other nodes have all code, subscriptions and settings that this node has sent them."""
     if calls := calls_of(client):
-        client.node.relay.tell_changes()
+        client.node.relay.counts.tell_changes()
         yield from calls.call(client, [b"PING"])
 
 
@@ -96,9 +97,13 @@ def confirm_change(client: Any, args: list[bytes], shared: Any, *,
     yield from confirm_processes(client, args)
 
 
+def begins_to_listen(node: Any, queued: list[tuple[Any, list[bytes]]]) -> bool:
+    return node.relay is not None and any(row.name in LISTENING for row, _ in queued)
+
+
 def concerns_others(node: Any, queued: list[tuple[Any, list[bytes]]]) -> bool:
     """Return whether EXEC has to call `confirm_transaction`."""
-    return changes_shared_users(node, queued) or (
+    return changes_shared_users(node, queued) or begins_to_listen(node, queued) or (
         node.processes is not None and any(row.name in CHANGING for row, _ in queued))
 
 
@@ -113,6 +118,8 @@ def confirm_transaction(client: Any, queued: list[tuple[Any, list[bytes]]],
             yield from confirm_users(client, saved=not SAVING_USERS.isdisjoint(changes.values()))
     except CommandError as error:
         replies = [error if at in changes else reply for at, reply in enumerate(replies)]
+    if begins_to_listen(client.node, queued):
+        confirm_when_propagated(client)
     if client.node.processes is None:
         return replies
     return (yield from confirm_queued(client, queued, replies))

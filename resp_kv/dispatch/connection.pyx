@@ -204,6 +204,16 @@ cdef class Connection(Session):
             self.closing = True
         return count if self.closing else at
 
+    def peek_input(self, Py_ssize_t bytes_max):
+        """Return the first bytes that wait to be run. Call it only while none of its commands is running."""
+        cdef Py_ssize_t count = min(self.unread.left(), bytes_max)
+        if count == 0:
+            return b""
+        try:
+            return PyBytes_FromStringAndSize(self.unread.open(count), count)
+        finally:
+            self.unread.use(0, UNREAD_KEPT)
+
     cdef bint reads_ahead(self) noexcept:
         """Whether its input is taken in though none of it is run now. (Of one that waits for keys, or for
         a replica that is away, its end is noticed so.)"""

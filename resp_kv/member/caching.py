@@ -1,11 +1,12 @@
 """Client-side caching on a cluster: how a node learns which keys have changed.
 
-The leader that has committed a write *announces* it to all nodes with tracking clients; the writer's own node
-reads that in the job's report (messages/reports.py). Every later read at a majority sees the write, so one
-invalidation is enough. A flush is announced by the node of its client.
+The leader that has committed a write *announces* it to the nodes that track the key's partition or prefix
+(interest/registry.py); the writer's own node reads that in the job's report (messages/reports.py). Every
+later read at a majority sees the write, so one invalidation is enough. A flush is announced by the node of
+its client, to all nodes with tracking clients.
 
 An announcement is lost if its leader fails or is cut off. So each replica also sends a *note* of what it has
-stored. A note that no announcement covers within GRACE_MS takes the place of one. Notes count at once
+stored. A note that no announcement covers in time takes the place of one. Notes count at once
 
     for writes that went through no commit log, or came by repair: no node knows when all readers see them
     for clients that read below a majority: the replica that they ask may get the write last
@@ -35,7 +36,9 @@ from cluster.placement.databases import is_whole
 from cluster.placement.keys import named_in, stored_key
 from cluster.quorum.levels import QUORUM
 from cluster.storage.changed_keys import EVERYTHING
+from cluster.timing import timers
 from cluster.versions.hlc import first_timestamp, wall_ms
+from resp_kv.member.interest.registry import Registry
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
 from resp_kv.messages.channels import CACHED_KIND
 from resp_kv.messages.observers import DATABASE_AT
@@ -44,7 +47,6 @@ from resp_kv.messages.reports import CHANGED, FLUSHED, REWRITTEN, Line
 ALL, NOTES, ANNOUNCED = b"all", b"notes", b"announced"
 HEADER = Struct("<QQBBI")
 KEY, SILENT_KEY, DATABASE = range(3)       # forms. A SILENT_KEY was stored anew, but looks as it did before
-GRACE_MS = 250                             # a note waits for one or two of these
 COVERED_MAX = 50_000                       # keys of one generation; two are remembered
 FRAME_BYTES = 1 << 20
 ANY_DEADLINE = -1
@@ -56,7 +58,10 @@ Change = tuple[int, int, int, int, bytes]  # as on the wire
 class Caching(PeerProtocol):
     """`observers` are those of the Node, with the clients that keep copies."""
 
-    def __init__(self, relay: Any, observers: Any, coordinator: Any) -> None:
+    def __init__(self, relay: Any, observers: Any, coordinator: Any, registry: Registry) -> None:
+        self.registry = registry
+        self.listeners = registry.listeners
+        self.registrations = observers.registrations
         self.relay, self.observers, self.tracking = relay, observers, observers.tracking
         self.replica, self.clock = coordinator.replica, coordinator.clock
         self.owed: set[int] = set()        # members that have missed something
@@ -96,9 +101,6 @@ class Caching(PeerProtocol):
             self.covered, self.covered_before = {}, {}
         self.was_wanted = self.is_wanted
 
-    def listeners(self) -> list[int]:
-        return [member for member, kinds in self.relay.listening.items() if kinds & CACHED_KIND]
-
     # -- what has changed here ----------------------------------------------------------------
 
     def announce(self, lines: list[Line], origin: int = -1, stamp: int = 0) -> int:
@@ -130,13 +132,28 @@ class Caching(PeerProtocol):
         self.take_notes(notes)
 
     def send(self, members: list[int], kind: bytes, changes: list[Change]) -> None:
-        bodies = list(encode(changes)) if members else []
-        for member in members:
+        last: list[Change] = []
+        bodies: list[bytes] = []
+        for member, wanted in self.shares_of(members, changes).items():
+            if wanted != last:
+                last, bodies = wanted, list(encode(wanted))
             frames = [(ALL, b"")] if kind == ALL or member in self.owed else [(kind, body) for body in bodies]
             if all(self.relay.send_one(member, CACHED_KIND, *frame) for frame in frames):
                 self.owed.discard(member)
             else:
                 self.owed.add(member)
+
+    def shares_of(self, members: list[int], changes: list[Change]) -> dict[int, list[Change]]:
+        """Return the changes that each of the members is to hear of."""
+        if not (members and self.registry.wanted and self.roster.plans):
+            return dict.fromkeys(members, changes)
+        shares: dict[int, list[Change]] = {member: [] for member in members}
+        for change in changes:
+            _, _, database, form, key = change
+            chosen = members if form == DATABASE else self.registry.choose(members, stored_key(database, key))
+            for member in chosen:
+                shares[member].append(change)
+        return shares
 
     def tick(self) -> None:
         self.owed.intersection_update(self.listeners())        # it takes all for changed when it is back
@@ -172,6 +189,8 @@ class Caching(PeerProtocol):
         has_weak_readers = self.tracking.has_weak_readers()
         late_hlc = first_timestamp(self.clock.now_ms - self.clock.drift_ms_max)
         for hlc, deadline_ms, database, form, key in notes:
+            if form != DATABASE and not self.registrations.covers(stored_key(database, key)):
+                continue                   # its announcement has been withheld
             name = database, None if form == DATABASE else key
             may_wait = hlc > (0 if is_whole(database) or not self.has_fallbacks else late_hlc)
             if has_weak_readers or not may_wait:
@@ -189,8 +208,21 @@ class Caching(PeerProtocol):
         """Return whether a write of a whole database is from before this node began to listen."""
         if not is_whole(database) or not self.roster.plans or hlc > max(self.began_hlc.values(), default=0):
             return False
-        leader = self.roster.preferred(self.roster.plan_for(stored_key(database, b"")), QUORUM)
-        return hlc <= self.began_hlc.get(leader, 0)
+        return hlc <= self.began_hlc.get(self.leader_of(database), 0)
+
+    def precedes_registration(self, name: Name, hlc: int) -> bool:
+        """The same for the moment when this node began to listen to a key."""
+        database, key = name
+        return key is not None and is_whole(database) and bool(self.roster.plans) and (
+            hlc <= self.registrations.began_hlc(stored_key(database, key), self.leader_of(database)))
+
+    def leader_of(self, database: int) -> int:
+        return int(self.roster.preferred(self.roster.plan_for(stored_key(database, b"")), QUORUM))
+
+    def note_unvoted(self, deadline_ms: int) -> None:
+        """Keys may have expired up to this deadline, of which a member has sent this node no vote."""
+        deadline_ms = min(deadline_ms, self.clock.now_ms + 2 * self.clock.drift_ms_max)
+        self.voted_from_ms = max(self.voted_from_ms, deadline_ms)
 
     def will_send(self, client: Any) -> None:
         """A tracking client sends a command. A node whose clock is behind may show it a key that had expired
@@ -237,14 +269,15 @@ class Caching(PeerProtocol):
     def set_timer(self) -> None:
         if not self.has_timer and (self.unannounced or self.unannounced_before):
             self.has_timer = True
-            self.observers.node.host.call_later(GRACE_MS, self.check_unannounced)
+            wait_ms = self.relay.timers.anywhere(timers.ANNOUNCEMENT)
+            self.observers.node.host.call_later(wait_ms, self.check_unannounced)
 
     def check_unannounced(self) -> None:
         """In a whole database every read sees an entry that one replica has applied, so the notes of the
         other replicas add nothing. Elsewhere a majority may still lack it."""
         self.has_timer = False
         overdue = [(name, note) for name, note in self.unannounced_before.items()
-                   if not self.is_covered(name, *note)]
+                   if not self.is_covered(name, *note) and not self.precedes_registration(name, note[0])]
         self.unannounced_before, self.unannounced = self.unannounced, {}
         if any(key is None for (_, key), _ in overdue):
             self.tracking.flushed()
@@ -289,8 +322,7 @@ class Caching(PeerProtocol):
             return
         if body:
             self.began_hlc[member] = int(body)
-            began_ms = min(wall_ms(int(body)), self.clock.now_ms + 2 * self.clock.drift_ms_max)
-            self.voted_from_ms = max(self.voted_from_ms, began_ms)
+            self.note_unvoted(wall_ms(int(body)))
         if member in self.doubted:
             self.doubted.discard(member)
             self.tracking.flushed()

@@ -13,9 +13,11 @@ A clock that is set back shows expired keys again. All keys count as changed whe
 from functools import partial
 from typing import Any
 
+from cluster.timing import timers
+
 Expiry = tuple[bytes, int]     # stored key, deadline_ms
 
-WAIT_MS, WAIT_MS_MAX = 250, 600            # for the other votes: where clocks agree, and at most
+LEAD_MS_MAX = 350                          # of one clock before another, that a wait for votes allows for
 ROUNDING_MS = 2                            # by which two clocks seem to move against each other
 
 
@@ -35,15 +37,20 @@ class ExpiredCopies:
 
     def is_needed(self, expired: list[Expiry]) -> bool:
         """Note these deadlines, and return whether a client has or can still get a copy of such a key."""
+        return bool(self.note_deadlines(expired) > self.clock.now_ms or self.observers.tracking.trackers)
+
+    def note_deadlines(self, expired: list[Expiry]) -> int:
+        """Return the last of them."""
         last_ms = max([deadline_ms for _, deadline_ms in expired], default=0)
         self.latest_ms = max(self.latest_ms, min(last_ms, self.clock.now_ms))
-        return bool(self.observers.tracking.trackers or last_ms > self.clock.now_ms)
+        return last_ms
 
     def await_votes(self, member: int, expired: list[Expiry]) -> None:
         """A member has voted for these keys, and some living replica has not."""
         if new := [expiry for expiry in expired if expiry not in self.awaited]:
             self.awaited.update(new)
-            self.env.call_later(min(self.lead_ms(member) + WAIT_MS, WAIT_MS_MAX), partial(self.give_up, new))
+            wait_ms = self.env.timers.anywhere(timers.EXPIRY_AGREED) + min(self.lead_ms(member), LEAD_MS_MAX)
+            self.env.call_later(wait_ms, partial(self.give_up, new))
 
     def give_up(self, expired: list[Expiry]) -> None:
         self.invalidate([expiry for expiry in expired if expiry in self.awaited])

@@ -1,6 +1,6 @@
 """`expired` events on a cluster: each listener hears of a key once, whichever node fails.
 
-No node is in charge. Each replica that sees a key expire sends a *vote* to all nodes, and each node tells its
+No node is in charge. Each replica that sees a key expire sends a *vote*, and each node tells its
 own listeners when a majority of the key's replicas has voted. So the event does not wait for a failed node,
 and a replica that has missed a later EXPIRE cannot announce a key that still lives. Only replicas that may
 answer reads count, since a former one or one that is being refilled may have missed it too.
@@ -10,6 +10,9 @@ sends a *verdict*, which counts as a majority. It also sends one if a live repli
 one may be cut off from the key's writer, and so hear too few votes. Nodes remember what they have announced,
 so late votes and verdicts repeat nothing unless they are older than that memory.
 
+From cluster version 4 on, a vote goes only to the nodes that listen to the key's events or track it, or whose
+subscriptions are unknown, and to the other replicas. If no node wants it, it is not sent at all.
+
 A node repeats its recent votes over each new connection. The receiver ignores those from before its own
 start, which the process before it may have announced.
 
@@ -18,9 +21,9 @@ start, which the process before it may have announced.
 """
 
 from collections import deque
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from struct import Struct
-from typing import Any
+from typing import Any, NamedTuple
 
 from cluster.bus.wire import BadFrame
 from cluster.placement.cluster_version import REPEATED_EXPIRY_VOTES
@@ -28,15 +31,18 @@ from cluster.placement.document import Document
 from cluster.placement.keys import PREFIX_BYTES, is_sound
 from cluster.quorum.levels import BadLevel
 from cluster.requests.request import Sink
+from cluster.timing import timers
 from resp_kv.commands.portions import portions
 from resp_kv.member.expired_copies import ExpiredCopies, Expiry
+from resp_kv.member.interest.outbox import Outgoing
+from resp_kv.member.interest.registry import Registry
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
-from resp_kv.messages.channels import EXPIRED_KIND
+from resp_kv.messages.audience import members_in
+from resp_kv.messages.channels import EXPIRED_KIND, PLAIN
 
 VOTE, VERDICT, AGAIN = b"", b"verdict", b"again"
 HEADER = Struct("<QI")
 ANNOUNCED = 1                  # in a ballot; the higher bits stand for the members that have voted
-WAIT_MS = 2000                 # for the other replicas' votes
 WAITING_MAX = 20_000           # own votes; keeps the replicas in step when very many keys expire
 BALLOTS_MAX, BALLOTS_MS = 80_000, 600_000          # of one generation; two are remembered
 REPEATED_MAX = 10_000          # of the last expiries, over a new connection
@@ -47,10 +53,18 @@ CHECKED_AT_ONCE = 2000
 SENT_AT_ONCE = 250             # fit into a frame, however long the keys are
 
 
+class Sent(NamedTuple):
+    at_ms: int
+    ballots_made: int          # by then
+    expiry: Expiry
+    left_out: int              # the members that did not want it, as bits
+
+
 class ExpiryVotes(PeerProtocol):
     """`observers` are the Node's. They are told of each expired key, and pass it on to local clients only."""
 
-    def __init__(self, relay: Any, observers: Any, coordinator: Any) -> None:
+    def __init__(self, relay: Any, observers: Any, coordinator: Any, registry: Registry) -> None:
+        self.registry = registry
         self.relay, self.observers, self.coordinator = relay, observers, coordinator
         self.roster, self.env = coordinator.roster, coordinator.env
         self.ballots: dict[int, int] = {}              # by the hash of an Expiry, which saves memory
@@ -60,7 +74,7 @@ class ExpiryVotes(PeerProtocol):
         self.doubts: deque[Expiry] = deque(maxlen=DOUBTS_MAX)
         self.verdicts: list[Expiry] = []
         self.ballots_made = 0
-        self.sent: deque[tuple[int, int, Expiry]] = deque()    # with the time, and `ballots_made` by then
+        self.sent: deque[Sent] = deque()
         self.may_repeat = False
         self.joined_monotonic_ms = 0
         self.copies = ExpiredCopies(relay, observers, coordinator)
@@ -74,7 +88,7 @@ class ExpiryVotes(PeerProtocol):
         return len(self.waiting) < WAITING_MAX
 
     def vote(self, expired: list[Expiry]) -> None:
-        """Tell all nodes what has expired on this replica, and follow up earlier votes. Call it regularly."""
+        """Tell others what has expired on this replica, and follow up earlier votes. Call it regularly."""
         if not self.roster.plans:
             return
         now_ms = self.env.monotonic_ms
@@ -96,20 +110,54 @@ class ExpiryVotes(PeerProtocol):
                 self.doubts.append(expiry)
             else:
                 votes.append(expiry)
-        self.send(VOTE, votes)
-        self.waiting.extend([(self.env.monotonic_ms + WAIT_MS, expiry) for expiry in votes])
+        until_ms = self.env.monotonic_ms + self.env.timers.anywhere(timers.EXPIRY_VOTES)
+        self.waiting.extend([(until_ms, expiry) for expiry in self.send(VOTE, votes)])
 
-    def send(self, kind: bytes, expired: list[Expiry]) -> None:
-        if expired:
-            self.send_to(self.relay.others, kind, expired)
-            self.count(self.roster.me, kind, expired)
-            self.sent.extend([(self.env.monotonic_ms, self.ballots_made, expiry) for expiry in expired])
+    def send(self, kind: bytes, expired: list[Expiry]) -> list[Expiry]:
+        """Send and count the votes or verdicts that any node wants, and return those."""
+        if not expired:
+            return []
+        others = bits_of(self.relay.others)
+        receivers = (self.choose_receivers(kind, expired, others) if self.relay.outbox.is_selective
+                     else dict.fromkeys(expired, others))
+        shares: dict[int, list[Expiry]] = {}
+        for expiry, members in receivers.items():
+            for member in members_in(members):
+                shares.setdefault(member, []).append(expiry)
+        for member, share in shares.items():
+            self.send_to(member, kind, share)
+        self.copies.note_deadlines(expired)
+        self.count(self.roster.me, kind, list(receivers))
+        self.sent.extend([Sent(self.env.monotonic_ms, self.ballots_made, expiry, others & ~members)
+                          for expiry, members in receivers.items()])
+        return list(receivers)
 
-    def send_to(self, members: Sequence[int], kind: bytes, expired: list[Expiry]) -> None:
+    def choose_receivers(self, kind: bytes, expired: list[Expiry], others: int) -> dict[Expiry, int]:
+        """Return the other members, as bits, for each key that any node wants. What some do not get is kept
+        for the subscriptions that this node has yet to hear of."""
+        outbox, now_ms, trackers = self.relay.outbox, self.env.steady_ms(), self.registry.listeners()
+        channels = self.observers.channels_of_expiry([stored for stored, _ in expired])
+        receivers = {}
+        for expiry, names in zip(expired, channels, strict=True):
+            stored, deadline_ms = expiry
+            topics, plan = [(PLAIN, name) for name in names], self.roster.plan_for(stored)
+            members = others & (~outbox.known | outbox.receivers_of(topics, now_ms)
+                                | bits_of(self.registry.choose(trackers, stored)))
+            if members or self.observers.registrations.covers(stored) or any(
+                    self.observers.channels.is_heard_here(*topic) for topic in topics):
+                members |= others & bits_of(plan.replicas)
+                receivers[expiry] = members
+            if members != others:
+                self.registry.note_withheld_expiry(plan.partition, deadline_ms)
+                if topics:
+                    body = encode([expiry])
+                    size = len(body) + sum(map(len, names))
+                    outbox.keep(Outgoing(topics, EXPIRED_KIND, kind, body, size, members))
+        return receivers
+
+    def send_to(self, member: int, kind: bytes, expired: list[Expiry]) -> None:
         for some in portions(expired, SENT_AT_ONCE):
-            body = b"".join([HEADER.pack(due_ms, len(stored)) + stored for stored, due_ms in some])
-            for member in members:
-                self.relay.send_one(member, EXPIRED_KIND, kind, body)
+            self.relay.send_one(member, EXPIRED_KIND, kind, encode(some))
 
     def heard(self, member: int, kind: bytes, body: bytes) -> None:
         """Take the votes or verdicts of another node. Raises BadFrame."""
@@ -174,14 +222,15 @@ class ExpiryVotes(PeerProtocol):
         if not self.may_repeat:
             return
         self.forget_sent()
-        is_decided = {expiry: self.ballot_of(expiry) & ANNOUNCED for _, _, expiry in self.sent}
-        self.send_to([member], AGAIN + VERDICT, [expiry for expiry in is_decided if is_decided[expiry]])
-        self.send_to([member], AGAIN + VOTE, [expiry for expiry in is_decided if not is_decided[expiry]])
+        is_decided = {sent.expiry: self.ballot_of(sent.expiry) & ANNOUNCED for sent in self.sent
+                      if not sent.left_out >> member & 1}
+        self.send_to(member, AGAIN + VERDICT, [expiry for expiry in is_decided if is_decided[expiry]])
+        self.send_to(member, AGAIN + VOTE, [expiry for expiry in is_decided if not is_decided[expiry]])
 
     def forget_sent(self) -> None:
         """Keep only what the other nodes still remember, if they have announced it."""
-        while self.sent and (self.sent[0][0] < self.env.monotonic_ms - BALLOTS_MS // 2
-                             or self.sent[0][1] < self.ballots_made - REPEATED_MAX):
+        while self.sent and (self.sent[0].at_ms < self.env.monotonic_ms - BALLOTS_MS // 2
+                             or self.sent[0].ballots_made < self.ballots_made - REPEATED_MAX):
             self.sent.popleft()
 
     # -- votes without a majority -------------------------------------------------------------
@@ -229,6 +278,14 @@ class DoubtSink(Sink):  # type: ignore[misc]  # a compiled class without a stub
 
     def finished(self, request: Any) -> None:
         self.votes.read_ended(self.expiry, request)
+
+
+def bits_of(members: Iterable[int]) -> int:
+    return sum([1 << member for member in members])
+
+
+def encode(expired: list[Expiry]) -> bytes:
+    return b"".join([HEADER.pack(deadline_ms, len(stored)) + stored for stored, deadline_ms in expired])
 
 
 def decode(body: bytes) -> Iterator[Expiry]:

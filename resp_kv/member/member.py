@@ -19,6 +19,8 @@ from resp_kv.member.caching import Caching
 from resp_kv.member.expiry_votes import ExpiryVotes
 from resp_kv.member.heartbeats import Heartbeats
 from resp_kv.member.host import MemberHost
+from resp_kv.member.interest.registrations import Registrations
+from resp_kv.member.interest.registry import Registry
 from resp_kv.member.peer_calls import CLIENT_IDS_A_MEMBER, PeerCalls
 from resp_kv.member.pressure import SharedPressure
 from resp_kv.member.protocol import FrameHandler, Header, PeerProtocol
@@ -82,10 +84,14 @@ class LocalMember:
         relay = self.relay = node.relay = Relay(self)
         self.calls = node.peer_calls = PeerCalls(node, relay, coordinator.roster.is_alive)
         self.register(relay)
+        self.register(relay.outbox)
+        self.register(relay.counts)
+        self.registry = self.register(Registry(self))
+        self.registrations = self.register(Registrations(self))
         self.register(SharedCode(relay, shelf_of(node)))
         self.register(SharedChoices(relay, node.observers))
-        self.caching = self.register(Caching(relay, node.observers, coordinator))
-        self.expiry_votes = self.register(ExpiryVotes(relay, node.observers, coordinator))
+        self.caching = self.register(Caching(relay, node.observers, coordinator, self.registry))
+        self.expiry_votes = self.register(ExpiryVotes(relay, node.observers, coordinator, self.registry))
         self.register(self.calls)
         self.register(RedirectedTracking(node, self.calls))
         self.register(Claims(self.router.redirects.masters))
@@ -185,6 +191,8 @@ class LocalMember:
 
     def on_outgoing_down(self, member: int) -> None:
         self.outgoing.pop(member, None)
+        for protocol in self.protocols:
+            protocol.on_disconnected(member)
 
     def on_incoming_up(self, member: int, *, is_only: bool = True) -> None:
         """A member has connected. If it has an earlier connection, that may have broken unnoticed."""

@@ -41,6 +41,8 @@ class Call:
     replies: Replies = field(default_factory=dict)
     timer: Any = None
     enough: int | None = None        # so many replies end it, without waiting for the others
+    end_ms: int = 0                  # of its time-out
+    is_barrier: bool = False         # it holds back the confirmations of subscriptions
 
 
 @dataclass(slots=True)
@@ -92,6 +94,7 @@ class PeerCalls(PeerProtocol):
                 call.awaited.add(member)
         if call.awaited:
             self.pending[self.number] = call
+            call.end_ms = self.node.monotonic_ms + timeout_ms
             call.timer = self.node.host.call_later(timeout_ms, partial(self.time_out, self.number))
 
     def notify(self, member: int, args: list[bytes]) -> bool:
@@ -108,8 +111,20 @@ class PeerCalls(PeerProtocol):
         if not self.barriers:
             return
         barriers, self.barriers = self.barriers, []
-        self.relay.tell_changes()
-        self.when_handled(self.relay.others, TIMEOUT_MS, partial(release, barriers))
+        self.relay.counts.tell_changes()
+        call = Call(partial(release, barriers), is_barrier=True)
+        self.send(call, [b"PING"], self.relay.others, TIMEOUT_MS)
+        if not call.awaited:
+            call.then()
+
+    def patience_ms(self, member: int) -> int:
+        """Return for how long from now every barrier waits for a member that does not answer."""
+        if member in self.overdue or not self.is_alive(member) or member not in self.relay.others:
+            return 0
+        for call in self.pending.values():
+            if member in call.awaited:
+                return int(min(max(call.end_ms - self.node.monotonic_ms, 0), TIMEOUT_MS))
+        return TIMEOUT_MS
 
     def when_handled(self, members: Iterable[int], timeout_ms: int, then: Callable[[], None]) -> None:
         """Call `then` when the members have handled what this node has sent them, or after a time-out."""
@@ -142,9 +157,15 @@ class PeerCalls(PeerProtocol):
             self.unanswered.remove(member)
 
     def on_link_lost(self, member: int) -> None:
-        """The answer that a member is overdue with ends with either connection, and will never come."""
+        """The answer that a member is overdue with ends with either connection, and will never come. A
+        barrier goes on waiting while the subscriptions before it may still be on their way."""
         self.overdue.discard(member)
-        for number in list(self.pending):
+        for number, call in list(self.pending.items()):
+            if not (call.is_barrier and self.relay.local.is_connected(member)):
+                self.answered(member, number, None)
+
+    def on_disconnected(self, member: int) -> None:
+        for number in [number for number, call in self.pending.items() if call.is_barrier]:
             self.answered(member, number, None)
 
     def end(self, number: int) -> None:

@@ -57,6 +57,9 @@ class PeerProtocol:
     def on_connected(self, member: int) -> None:
         """There is a new connection to a member. `greet` follows."""
 
+    def on_disconnected(self, member: int) -> None:
+        """The connection to a member has ended."""
+
     def greet(self, member: int) -> None:
         """Tell a member this node's state: the connection to it is new, or the document is."""
 

@@ -15,13 +15,13 @@ from struct import Struct
 from typing import Any
 
 from cluster.bus.wire import BadFrame
+from cluster.timing import timers
 from resp_kv.errors import ProtocolError
 from resp_kv.messages.channels import BUNDLE_KIND, COPY_KIND, KEY_EVENT_KIND, PLAIN_KIND, SHARD_KIND
 from resp_kv.resp.encoding import decoded_commands, encoded_commands
 
 LEADER = Struct(">h")
 NOBODY, UNSENT = -1, -2            # in place of a leader, so that a copy waits for no bundle
-WAIT_MS = 200                      # less than a leader's lease, so that the next leader's messages come later
 NAMES_MAX = 200_000
 BUNDLED_KINDS = frozenset((PLAIN_KIND, SHARD_KIND, KEY_EVENT_KIND))
 
@@ -51,7 +51,8 @@ class Arrivals:
                 earlier.leader = NOBODY
         queue.append(arrival)
         if self.must_wait(arrival):
-            self.relay.observers.node.host.call_later(WAIT_MS, partial(self.give_up, arrival))
+            wait_ms = self.relay.timers.of(timers.BUNDLE, arrival.leader)
+            self.relay.observers.node.host.call_later(wait_ms, partial(self.give_up, arrival))
         self.release()
 
     def must_wait(self, arrival: Arrival) -> bool:

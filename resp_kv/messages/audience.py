@@ -1,39 +1,46 @@
 """Who listens at other nodes of a cluster: PUBLISH and PUBSUB count all listeners, as on a single Redis.
 
 Each node tells the others how many of its clients listen to a name, whenever that changes
-(member/relay.py).
+(member/interest/counts.py).
 """
 
 from collections import defaultdict
+from functools import lru_cache
 
 from resp_kv.pattern import matches
 
 
 class Audience:
     """`members`: {member: {kind: {name: how many}}}, kinds as channels.py has them. `totals`: {kind: {name:
-    how many}} of all members together."""
+    how many}} of all members together. `holders` has in the same way the members that listen, as bits."""
 
     def __init__(self):
         self.members, self.totals = {}, defaultdict(dict)
+        self.holders = defaultdict(dict)
+        self.last_fitting = None         # a PUBLISH asks twice: for its receivers, and for its reply
 
-    def heard(self, member, counts, is_all):
-        """[(kind, name, how many), ...] of a member; `is_all`: it has no others."""
-        if is_all:
-            self.forget(member)
+    def heard(self, member, counts):
+        """[(kind, name, how many), ...] of a member."""
         known = self.members.setdefault(member, defaultdict(dict))
         for kind, name, count in counts:
-            self.add(kind, name, count - known[kind].pop(name, 0))
+            self.change(member, kind, name, known[kind].pop(name, 0), count)
             if count:
                 known[kind][name] = count
 
     def forget(self, member):
         for kind, names in self.members.pop(member, {}).items():
             for name, count in names.items():
-                self.add(kind, name, -count)
+                self.change(member, kind, name, count, 0)
 
-    def add(self, kind, name, change):
-        if total := self.totals[kind].pop(name, 0) + change:
+    def change(self, member, kind, name, before, count):
+        self.last_fitting = None
+        others = self.holders[kind].pop(name, 0) & ~(1 << member)
+        if total := self.totals[kind].pop(name, 0) + count - before:
             self.totals[kind][name] = total
+            self.holders[kind][name] = others | bool(count) << member
+
+    def topics_of(self, member):
+        return {(kind, name) for kind, names in self.members.get(member, {}).items() for name in names}
 
     def count(self, kind, name):
         """How many listen to a channel, or to exactly this pattern."""
@@ -45,6 +52,18 @@ class Audience:
     def names(self, kind):
         return set(self.totals[kind])
 
-    def count_fitting(self, kind, channel):
-        """How often a message is told whose channel patterns of this kind may fit."""
-        return sum([count for name, count in self.totals[kind].items() if matches(name, channel)])
+    def fitting(self, kind, channel):
+        """Return how many listen to the patterns that a channel fits, and their members as bits."""
+        if self.last_fitting is None or self.last_fitting[0] != (kind, channel):
+            count = members = 0
+            for name, holders in self.holders[kind].items():
+                if matches(name, channel):
+                    count += self.totals[kind][name]
+                    members |= holders
+            self.last_fitting = (kind, channel), (count, members)
+        return self.last_fitting[1]
+
+
+@lru_cache(maxsize=1024)
+def members_in(bits: int) -> tuple[int, ...]:
+    return tuple([member for member in range(bits.bit_length()) if bits >> member & 1])

@@ -3,7 +3,8 @@
 The leader sends a job's messages after the commit, so that subscribers get them in the order of the commits.
 If the job has a ticket (cluster/atomic/receipts.pyx), they form a *bundle* that is named by it. The bundle is
 also part of the job's report, and so of its receipt. Wherever the reply comes from, the client's node sends a
-*copy* to the nodes with subscribers, and each delivers only one of the two (arrivals.py).
+*copy* to the nodes with subscribers, and each delivers only one of the two (arrivals.py). So the two must be
+equal, and a node that listens to one channel of a bundle gets all of it.
 
 So the messages of a healthy node's client are published if it gets its reply. A client whose own node fails
 knows as little of them as of its writes: they are published once or never, as with Redis.
@@ -18,11 +19,14 @@ A job that has only keyspace events has no bundle, since every write would pay f
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from struct import Struct
 from typing import Any
 
 from cluster.placement.cluster_version import MESSAGES_IN_RECEIPTS
-from resp_kv.messages.arrivals import LEADER, NOBODY, UNSENT, WAIT_MS, Frame, encoded_frames
+from cluster.timing import timers
+from resp_kv.messages.arrivals import LEADER, NOBODY, UNSENT, Frame, encoded_frames
+from resp_kv.messages.audience import members_in
 from resp_kv.messages.channels import BUNDLE_KIND, COPY_KIND, KEY_EVENT_KIND, PLAIN_KIND, Message
 from resp_kv.messages.reports import PUBLISHED, SENT, Line
 
@@ -43,9 +47,11 @@ class Bundle:
         return [[PUBLISHED, b"%d" % one.position, self.name, b"%d" % one.kind, b"%d" % one.slot, one.channel,
                  one.text] for one in self.messages]
 
+    def size(self) -> int:
+        return sum(len(one.channel) + len(one.text) + MESSAGE_OVERHEAD_BYTES for one in self.messages)
+
     def is_too_large(self) -> bool:
-        size = sum(len(one.channel) + len(one.text) + MESSAGE_OVERHEAD_BYTES for one in self.messages)
-        return size > BYTES_MAX
+        return self.size() > BYTES_MAX
 
 
 class JobMessages:
@@ -71,26 +77,35 @@ class JobMessages:
             return Bundle(NAME.pack(*ticket), messages, report)
         return None
 
-    def send(self, messages: list[Message | Bundle]) -> None:
-        """Publish what a job has held until its commit."""
+    def send(self, messages: list[Message | Bundle]) -> tuple[int, ...]:
+        """Publish what a job has held until its commit, and return the other members that get any of it."""
+        receivers = 0
         for one in messages:
             if isinstance(one, Bundle):
-                self.send_bundle(one)
+                receivers |= self.send_bundle(one)
             elif one.kind == KEY_EVENT_KIND:
-                self.key_events.send(one.channel, one.text, one.slot)
+                receivers |= self.key_events.send(one.channel, one.text, one.slot)
             else:
-                if self.node.relay is not None:
-                    self.node.relay.publish(one.channel, one.text, one.kind)
+                receivers |= self.node.relay.send_to_listeners(
+                    (one.topic,), one.kind, one.channel, one.text, len(one.channel) + len(one.text))
                 publish = self.channels.publish if one.kind == PLAIN_KIND else self.channels.publish_to_shard
                 publish(one.channel, one.text)
+        return members_in(receivers)
 
-    def send_bundle(self, bundle: Bundle) -> None:
+    def send_bundle(self, bundle: Bundle) -> int:
         """A copy for a node that has begun to listen since would come behind later commits."""
-        listening = self.listening()
-        reached = self.send_to(listening, BUNDLE_KIND, b"", bundle.name, bundle.messages)
-        left_out = [b"%d" % member for member in listening if member not in reached]
+        relay, messages = self.node.relay, bundle.messages
+        receivers: int = relay.send_to_listeners(
+            [one.topic for one in messages], BUNDLE_KIND, bundle.name, partial(self.body_for, messages),
+            bundle.size())
+        reached = list(members_in(receivers))
+        if any(self.channels.is_heard_here(*one.topic) for one in messages):
+            reached.append(self.me)
+            self.deliver_here(bundle.name, messages)
+        left_out = [b"%d" % member for member in (*relay.listening, self.me) if member not in reached]
         sent = [SENT, b"%d" % self.me, b" ".join(b"%d" % member for member in reached), b" ".join(left_out)]
         bundle.report.add_lines([*bundle.lines(), sent])
+        return receivers
 
     # -- at the node of its clients -----------------------------------------------------------
 
@@ -105,17 +120,18 @@ class JobMessages:
             _, position, _, kind, slot, channel, text = lines.pop()
             messages.append(Message(int(kind), channel, text, int(position), int(slot)))
         messages.reverse()
-        listening = {member: kinds for member, kinds in self.listening().items() if member not in left_out}
+        wanted = sum(set(map(kind_of_listeners, messages)))
+        members = [member for member, kinds in self.listening().items()
+                   if kinds & wanted and member not in left_out]
+        for member in members:
+            awaited = leader if leader == NOBODY or member in sent_to else UNSENT
+            self.send_copy(member, awaited, name, messages)
         if leader == NOBODY:
-            reached = self.send_to(listening, COPY_KIND, LEADER.pack(NOBODY), name, messages)
-            self.node.peer_calls.when_handled([one for one in reached if one != self.me], WAIT_MS, then)
-            return
-        for member, kinds in listening.items():
-            awaited = leader if member in sent_to else UNSENT
-            self.send_to({member: kinds}, COPY_KIND, LEADER.pack(awaited), name, messages)
-        then()
-
-    # -- at both ------------------------------------------------------------------------------
+            others = [member for member in members if member != self.me]
+            wait_ms = self.node.relay.timers.among(timers.COPIES, others)
+            self.node.peer_calls.when_handled(others, wait_ms, then)
+        else:
+            then()
 
     def listening(self) -> dict[int, int]:
         """Return the kinds of messages that each member is known to want. This node counts itself as the
@@ -123,25 +139,26 @@ class JobMessages:
         relay = self.node.relay
         return {**relay.listening, self.me: relay.told | self.channels.kinds_wanted}
 
-    def send_to(self, listening: dict[int, int], kind: int, prefix: bytes, name: bytes,
-                messages: list[Message]) -> list[int]:
-        """Send each member what it wants of a bundle, and return those that want anything."""
-        relay, reached = self.node.relay, []
-        for member, kinds in listening.items():
-            frames = [self.frame_of(one, member) for one in messages if kinds & kind_of_listeners(one)]
-            if not frames:
-                continue
-            reached.append(member)
-            if member == self.me:
-                relay.arrivals.deliver_once(member, name, frames)
-            else:
-                relay.send_one(member, kind, prefix + name, encoded_frames(frames))
-        return reached
+    def send_copy(self, member: int, awaited: int, name: bytes, messages: list[Message]) -> None:
+        if member == self.me:
+            self.deliver_here(name, messages)
+        else:
+            key = LEADER.pack(awaited) + name
+            self.node.relay.send_one(member, COPY_KIND, key, self.body_for(messages, member))
+
+    # -- at both ------------------------------------------------------------------------------
+
+    def deliver_here(self, name: bytes, messages: list[Message]) -> None:
+        me = self.me
+        self.node.relay.arrivals.deliver_once(me, name, [self.frame_of(one, me) for one in messages])
+
+    def body_for(self, messages: list[Message], member: int) -> bytes:
+        return encoded_frames([self.frame_of(one, member) for one in messages])
 
     def frame_of(self, message: Message, member: int) -> Frame:
         if message.kind != KEY_EVENT_KIND:
             return message.kind, message.channel, message.text
-        return message.kind, message.channel, self.key_events.body_for(member, message.slot, message.text)
+        return message.kind, message.channel, self.key_events.body_for(message.slot, message.text, member)
 
 
 def sending_in(line: Line) -> tuple[int, list[int], list[int]]:

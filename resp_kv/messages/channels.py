@@ -36,6 +36,11 @@ FENCE_KIND = 68                  # to the node of a job's client: its messages h
 BUNDLE_KIND, COPY_KIND = 69, 70  # a job's messages, from its leader and from its client's node (bundles.py)
 PRESSURE_KIND = 71               # to nodes alone: writes shall slow down (member/pressure.py)
 RETURNS_KIND = 72                # the same: members that have returned lately (member/returns.py)
+INTEREST_KIND = 80               # the same: COUNT_KIND from cluster version 4 on (member/interest/counts.py)
+REGISTER_KIND = 81               # the same: what tracking clients have read (member/interest/registry.py)
+REGISTERED_KIND = 82             # its answer
+
+Topic = tuple[str, bytes]        # the kind of a subscription, and its name
 
 
 class Message(NamedTuple):
@@ -46,6 +51,10 @@ class Message(NamedTuple):
     text: bytes
     position: int
     slot: int
+
+    @property
+    def topic(self) -> Topic:
+        return SHARD if self.kind == SHARD_KIND else PLAIN, self.channel
 
 
 class Subscriptions:
@@ -152,13 +161,18 @@ class Channels:
         totals = self.elsewhere.totals
         count = totals[kind].get(channel, 0)
         if kind == PLAIN and totals[PATTERN]:
-            count += self.elsewhere.count_fitting(PATTERN, channel)
+            count += self.elsewhere.fitting(PATTERN, channel)[0]
         return count
 
     def count(self, channel):
         """How many `publish` would tell."""
         return self.count_here(PLAIN, channel) + sum(
             [len(self.listeners[PATTERN][pattern]) for pattern, fits in self.fits.items() if fits(channel)])
+
+    def is_heard_here(self, kind, channel):
+        """Whether a message to a plain or shard channel would reach a client of this node."""
+        return channel in self.listeners[kind] or (
+            kind == PLAIN and any(fits(channel) for fits in self.fits.values()))
 
     def publish_to_shard(self, channel, message):
         listeners = self.listeners[SHARD].get(channel)

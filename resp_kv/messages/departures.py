@@ -20,9 +20,17 @@ class Departures:
     def __init__(self, node: Any, observers: Any) -> None:
         self.node, self.monitors, self.tracking = node, observers.monitors, observers.tracking
 
-    def must_wait(self, client: Any) -> bool:
-        """Return whether a client's next command would be shown to MONITOR before its postponed one."""
-        return client in self.monitors.unshown and client.replies.count > 0
+    def must_wait(self, client: Any, row: Any, args: list[bytes]) -> bool:
+        """Return whether a command would be shown to MONITOR before its client's postponed one, or would read
+        keys whose replicas do not yet tell this node of changes."""
+        if client in self.monitors.unshown and client.replies.count > 0:
+            return True
+        if not client.tracked or client.queued:
+            return False
+        is_exec = row.name == "exec" and client.transaction is not None
+        commands = (self.with_databases(client.db, client.transaction.queued) if is_exec
+                    else [(client.db, row, args)])
+        return bool(self.node.observers.registrations.must_wait(client, commands))
 
     def will_send(self, client: Any, row: Any, args: list[bytes]) -> Shown:
         """Remember what a command reads, and return what MONITOR is to be shown if it leaves. A script may

@@ -69,6 +69,11 @@ class Events:
         if "E" in self.chosen:
             publish(b"__keyevent@%d__:%b" % (db, event), key, db, key)
 
+    def channels_of(self, letter, event, db, key):
+        channels = []
+        self.notify(letter, event, db, key, lambda channel, *_: channels.append(channel))
+        return channels
+
 
 def events_of(row, args, place, existed, exists, has_deadline, field_events=None):
     """[(letter, event), ...] of a changed key, the `place`-th of its command, in Redis's order. Commands on

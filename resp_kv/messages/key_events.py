@@ -10,11 +10,12 @@ node that stood in for it goes on telling its events.
     B   with KEY_EVENT_KIND (member/relay.py), key: the channel, body: slot:u16 master:u16 message
 """
 
+from functools import partial
 from struct import Struct
 from typing import Any
 
 from cluster.placement.keys import KEY_BYTES_MAX, SLOTS, stored_key
-from resp_kv.messages.channels import KEY_EVENT_KIND, PLAIN_KIND, Channels
+from resp_kv.messages.channels import KEY_EVENT_KIND, PLAIN, PLAIN_KIND, Channels
 
 HEADER = Struct("<HH")
 
@@ -32,18 +33,19 @@ class KeyEvents:
         else:
             self.send(channel, message, self.slot_of(db, key))
 
-    def send(self, channel: bytes, message: bytes, slot: int) -> None:
-        """The same for an event of a slot that is held no longer."""
-        view, relay = self.node.cluster, self.node.relay
-        if relay is not None:
-            for member in [member for member, kinds in relay.listening.items() if kinds & PLAIN_KIND]:
-                relay.send_one(member, KEY_EVENT_KIND, channel, self.body_for(member, slot, message))
+    def send(self, channel: bytes, message: bytes, slot: int) -> int:
+        """The same for an event of a slot that is held no longer. Return the members that get it, as bits."""
+        view = self.node.cluster
+        receivers: int = self.node.relay.send_to_listeners(
+            ((PLAIN, channel),), KEY_EVENT_KIND, channel, partial(self.body_for, slot, message),
+            len(channel) + len(message))
         if view is None:
             self.channels.publish(channel, message)
         elif self.channels.kinds_wanted & PLAIN_KIND:
             self.deliver(channel, message, slot, view.event_master(slot, view.membership.index))
+        return receivers
 
-    def body_for(self, member: int, slot: int, message: bytes) -> bytes:
+    def body_for(self, slot: int, message: bytes, member: int) -> bytes:
         view = self.node.cluster
         return HEADER.pack(slot, member if view is None else view.event_master(slot, member)) + message
 

@@ -51,6 +51,7 @@ class Observers:
         self.expiry.start(node.keyspaces[0].shared)
         self.expiry_votes = None         # on a cluster: member/expiry_votes.py
         self.caching = None              # the same: member/caching.py
+        self.registrations: Any = None   # the same: member/interest/registrations.py
         self.others_track = False        # clients of other nodes keep copies
         self.is_tracked = False          # clients of any node do
         self.departures, self.reports = Departures(node, self), Reports(node, self)
@@ -355,6 +356,12 @@ class Observers:
             if stored[DATABASE_AT] in numbers:
                 self.events.notify("x", "expired", numbers[stored[DATABASE_AT]], named_in(stored),
                                    self.key_events.publish_here)
+
+    def channels_of_expiry(self, stored_keys):
+        """Return for each key the channels on which `announce_expired` would publish it."""
+        numbers = {keyspace.database: db for db, keyspace in enumerate(self.node.keyspaces)}
+        return [self.events.channels_of("x", "expired", numbers[stored[DATABASE_AT]], named_in(stored))
+                if stored[DATABASE_AT] in numbers else [] for stored in stored_keys]
 
     def invalidate_expired(self, stored_keys):
         for stored in stored_keys if self.tracking.trackers else ():

@@ -12,7 +12,7 @@
     UNDONE      position        none. The batch has ended early, and the commands from here on go again
     STAMP       timestamp       none. The versions and flushes of the job are no later than this
     PUBLISHED   position        the name of a bundle (bundles.py), and a message: kind, slot, channel, text
-    SENT        member          the members that got its bundle, and those that did not listen: two words
+    SENT        member          the members that got its bundle, and those that did not want it: two words
     FENCE       fence           the member that ran the job
 
 The leader itself publishes the job's messages and events, so that subscribers get them in the order of the
@@ -27,6 +27,7 @@ from functools import partial
 from itertools import accumulate
 from typing import Any
 
+from cluster.timing import timers
 from resp_kv.messages.channels import CACHED_KIND, FENCE_KIND, PLAIN_KIND, SHARD_KIND
 from resp_kv.messages.monitors import SCRIPTS
 
@@ -37,7 +38,6 @@ OF_BUNDLE = frozenset((PUBLISHED, SENT))          # at the end of a report, befo
 CHANGES = frozenset((CHANGED, REWRITTEN, FLUSHED))
 BULK_BYTES_MAX = 8 << 20           # of the lines of one report that grow with the length of a script
 WORD_OVERHEAD_BYTES = 12
-FENCE_WAIT_MS = 1000
 ABORTED = b"*-1\r\n", b"_\r\n"
 
 Line = list[bytes]
@@ -167,7 +167,7 @@ class Fences:
             return
         if member not in self.waiting:
             self.waiting[member] = deque()
-            self.node.host.call_later(FENCE_WAIT_MS, partial(self.check, member, fence))
+            self.check_later(member, fence)
         self.waiting[member].append((fence, then))
 
     def heard(self, member: int, fence: int) -> None:
@@ -177,13 +177,17 @@ class Fences:
         while waiting and waiting[0][0] <= fence:
             waiting.popleft()[1]()
 
+    def check_later(self, member: int, fence: int) -> None:
+        wait_ms = self.node.relay.timers.of(timers.JOB_FENCE, member)
+        self.node.host.call_later(wait_ms, partial(self.check, member, fence))
+
     def check(self, member: int, fence: int) -> None:
         """Stop waiting if a fence has not come in its time. One timer serves all replies of a member."""
         waiting = self.waiting[member]
         if waiting and waiting[0][0] <= fence:
             self.give_up(member)
         if waiting:
-            self.node.host.call_later(FENCE_WAIT_MS, partial(self.check, member, waiting[-1][0]))
+            self.check_later(member, waiting[-1][0])
         else:
             del self.waiting[member]
 

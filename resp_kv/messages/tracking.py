@@ -11,8 +11,10 @@ meanwhile stands behind its reply, and the key stays remembered. What a script r
 it is compared with the keys that have changed meanwhile. member/caching.py tells a node of changes.
 """
 
+from collections import Counter
 from contextlib import contextmanager
 
+from cluster.placement.keys import slot_of
 from resp_kv.messages.monitors import SCRIPTS
 
 GONE_MAX = 100                 # readers of one key that may have left, beside as many as there are clients
@@ -27,16 +29,18 @@ class Tracker:
     reads_weakly    it has read below a majority
     reading         {key: whether it had no copy before} of its reads in flight, unless it writes the key next
     missed          keys that others have changed while a script of it is in flight; None if none is
+    partitions      that it has read, as bits; `whole_partitions` are those where it read a whole database
     """
 
     __slots__ = ("redirect", "broadcast", "opt_in", "opt_out", "no_loop", "prefixes", "caching", "broken",
-                 "reads_weakly", "reading", "missed")
+                 "reads_weakly", "reading", "missed", "partitions", "whole_partitions")
 
     def __init__(self, redirect=0, broadcast=False, opt_in=False, opt_out=False, no_loop=False, prefixes=()):
         self.redirect, self.broadcast, self.no_loop = redirect, broadcast, no_loop
         self.opt_in, self.opt_out, self.prefixes = opt_in, opt_out, tuple(prefixes)
         self.caching, self.broken = None, False
         self.reads_weakly, self.reading, self.missed = False, {}, None
+        self.partitions = self.whole_partitions = 0
 
     @property
     def remembers(self):
@@ -57,21 +61,40 @@ class Tracking:
         self.readers = {}                # key -> {id of a client: None}, the key that was read first in front
         self.changes = {}                # client -> {prefix: {key: None}}, until the end of the batch
         self.held = {}                   # client -> [push, ...], until the end of its command
+        self.keys_by_slot = None         # on a cluster: how many keys of `readers` each slot has, if any
+
+    def count_slots(self):
+        self.keys_by_slot = Counter(map(slot_of, self.readers))
 
     def leave(self, client):
         """It is not told any more. (What it has read is forgotten when it changes, or nobody is left.)"""
         self.trackers.pop(client, None)
         self.changes.pop(client, None)
         if not self.trackers:
-            self.readers.clear()
+            self.forget_all()
 
     def read(self, client, keys):
         for key in keys:
             readers = self.readers.setdefault(key, {})
+            if self.keys_by_slot is not None and not readers:
+                self.keys_by_slot[slot_of(key)] += 1
             readers[client.id] = None
             if len(readers) > GONE_MAX + 2 * len(self.clients):
                 self.readers[key] = {id: None for id in readers if id in self.clients}
         self.keep_at_most(self.keys_max)
+
+    def forget(self, key):
+        del self.readers[key]
+        if self.keys_by_slot is not None:
+            slot = slot_of(key)
+            self.keys_by_slot[slot] -= 1
+            if not self.keys_by_slot[slot]:
+                del self.keys_by_slot[slot]
+
+    def forget_all(self):
+        self.readers.clear()
+        if self.keys_by_slot is not None:
+            self.keys_by_slot.clear()
 
     def keep_at_most(self, keys_max):
         self.keys_max = keys_max
@@ -79,7 +102,7 @@ class Tracking:
             key = next(iter(self.readers))
             for client, tracker in self.readers_of(key):
                 self.invalidate(client, tracker, [key])
-            del self.readers[key]
+            self.forget(key)
 
     def readers_of(self, key):
         """Return [(client, Tracker), ...] of those who are to be told of a key that they have read."""
@@ -116,12 +139,12 @@ class Tracking:
         if remaining:
             self.readers[key] = remaining
         else:
-            del self.readers[key]
+            self.forget(key)
 
     def flushed(self, weak_readers_only=False):
         """All keys are gone."""
         if not weak_readers_only:
-            self.readers.clear()
+            self.forget_all()
         for client, tracker in self.trackers.items():
             if tracker.reads_weakly or not weak_readers_only:
                 self.invalidate(client, tracker, None)

@@ -98,7 +98,7 @@ class Router:
         if not (pipeline.traffic.observed or client.tracked):
             return route_or_fail(self, client, pipeline, row, args)
         departures, outcome = self.node.observers.departures, WAIT
-        if departures.must_wait(client):
+        if departures.must_wait(client, row, args):
             return WAIT
         lines = departures.will_send(client, row, args)
         try:

@@ -197,7 +197,7 @@ class SplitTransaction:
         steps, elements = self.steps[ahead:], []
         if self.stored and (job := self.job_for(steps)).stored:
             if client.tracked and (ahead or not was_tracked):
-                self.router.node.observers.tracking.will_send(client, job.commands())
+                yield from self.track_reads(job, steps)
             self.postpone_monitoring(job, steps)
             reply, error = yield from self.wait(partial(self.router.run, job))
             if reply is None or not reply.startswith(b"*") or reply.startswith(b"*-1"):
@@ -210,6 +210,13 @@ class SplitTransaction:
         if client.closed or not concerns_others(client.node, self.job.queued):
             return replies
         return (yield from confirm_transaction(client, self.job.queued, replies))
+
+    def track_reads(self, job: Any, steps: list[Step]) -> Generator[int, None, None]:
+        """The commands that have run ahead of the Job may have turned on tracking or caching."""
+        observers = self.router.node.observers
+        yield from observers.registrations.wait(self.client, [(one.db, one.row, one.args) for one in steps])
+        if self.client.tracked:
+            observers.tracking.will_send(self.client, job.commands())
 
     def abort(self, reply: bytes | None, error: Any) -> Any:
         """Return the reply of an EXEC whose Job has not run. The connection decides how to report a Failure:

@@ -29,6 +29,7 @@
     messages  scripts and transactions publish while their leaders fail: see messages/
     watches   missing keys are watched until tombstones are purged: see watches/
     tracking, expiry   clients keep copies of keys, or listen for their expiry: see listeners/
+    subscriptions   a confirmed subscription misses nothing: see listeners/subscriptions.py
     whole-disk, bank-disk   one disk fails or hangs, or all are slow: see disks/
     twins     two coordinators of a key do not hear each other, their clocks show the same in steps of 50 ms,
               and clients give the same versions deadlines at both: at times in the same moment
@@ -450,7 +451,7 @@ SCENARIOS = {"whole-disk": whole_disk, "bank-disk": bank_disk, "watches": watche
             "swept": swept, "serial": serial, "sharer": sharer, "truant": truant, "churn": churn,
              "rot": partial(rot, begin=begin), "whole-rot": partial(whole_rot, whole=whole),
              "shipped": shipped, "tempest": tempest, "whole-full": whole_full, "bystanders": bystanders}
-SCENARIOS |= {name: partial(listeners, name) for name in ("tracking", "expiry")}
+SCENARIOS |= {name: partial(listeners, name) for name in ("tracking", "expiry", "subscriptions")}
 SCENARIOS["mixed"] = partial(mixed, draw_options)
 SCENARIOS |= {f"mixed-{name}": partial(mixed, SCENARIOS[name])
               for name in ("tempest", "register", "failover", "whole", "transactions", "waiting")}

@@ -29,6 +29,7 @@ from tests.sim.failover.world import FailoverWorld
 from tests.sim.fixed import FIXED
 from tests.sim.listeners.caches import TrackingWorld
 from tests.sim.listeners.subscribers import ExpiryWorld
+from tests.sim.listeners.subscriptions import SubscriptionWorld
 from tests.sim.masters.world import MasterWorld
 from tests.sim.messages.world import MessageWorld
 from tests.sim.named import SCENARIOS
@@ -49,6 +50,7 @@ from tests.sim.world import World
 WORLDS = {"waiting": WaitingWorld, "transactions": BankWorld, "failover": FailoverWorld, "scans": ScanWorld,
           "whole": WholeWorld, "whole-full": WholeWorld, "register": FailoverWorld,
           "centres": FailoverWorld, "masters": MasterWorld, "tracking": TrackingWorld, "expiry": ExpiryWorld,
+          "subscriptions": SubscriptionWorld,
           "whole-rot": WholeWorld, "bystanders": BystanderWorld, "whole-disk": WholeDiskWorld,
           "bank-disk": BankDiskWorld, "watches": WatchWorld, "messages": MessageWorld,
           "revoked": RevokedWorld}

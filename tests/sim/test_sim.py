@@ -33,7 +33,7 @@ slow = partial(pytest.param, marks=pytest.mark.slow)
 long = partial(pytest.param, marks=pytest.mark.long)
 # These have tests of their own, which run several seeds.
 ELSEWHERE = ("tempest", "churn", "elements", "growth", "waiting", "transactions", "scans", "whole",
-             "whole-full", "tracking", "expiry", "masters", "revoked", "watches", "messages")
+             "whole-full", "tracking", "expiry", "masters", "revoked", "watches", "messages", "subscriptions")
 
 
 @pytest.mark.timeout(3600)

@@ -101,8 +101,12 @@ def tracking(client, args):
     relay = client.node.relay
     if relay is not None:                # no read may follow before the other nodes tell of changes
         relay.announce()
+        registrations = client.node.observers.registrations
+        registrations.add_tracker(tracker_of(client))
         if not relay.is_known(CACHED_KIND):
             yield from propagate(client)
+        if client.may_wait:
+            yield from registrations.wait(client, [])
     return OK
 
 
@@ -112,6 +116,8 @@ def continued(tracker, before):
     if before is not None:
         tracker.prefixes = (*before.prefixes, *tracker.prefixes)
         tracker.reads_weakly = before.reads_weakly
+        tracker.partitions = before.partitions
+        tracker.whole_partitions = before.whole_partitions
     return tracker
 
 

@@ -396,7 +396,7 @@ cdef class RoutedJob(Task):
 
     cpdef ended(self, finished, reply, error):
         cdef Execution execution = finished
-        cdef bint has_sent = bool(self.job.messages)
+        cdef bint has_sent = False
         self.is_executing = False
         if self.survey is not None:
             survey, self.survey = self.survey, None
@@ -407,7 +407,7 @@ cdef class RoutedJob(Task):
             self.job.wakeups.end(error)
         if error is None:
             if self.job.messages:
-                self.node.observers.job_messages.send(self.job.messages)
+                has_sent |= self.origin in self.node.observers.job_messages.send(self.job.messages)
             if type(reply) is HeldBytes:
                 reply = Encoded(bytes(reply))
             if type(execution) is SpanningExecution and (<SpanningExecution>execution).undone:

@@ -7,8 +7,17 @@ import pytest
 from cluster.bus.wire import BadFrame
 from resp_kv.errors import CommandError
 from resp_kv.member import relay as module
-from resp_kv.member.relay import COUNT_KIND, SHARD_KIND
-from resp_kv.messages.channels import PATTERN, PLAIN, SHARD
+from resp_kv.member.interest import counts, outbox
+from resp_kv.messages.channels import (
+    COUNT_KIND,
+    INTEREST_KIND,
+    PATTERN,
+    PLAIN,
+    REGISTER_KIND,
+    REGISTERED_KIND,
+    SHARD,
+    SHARD_KIND,
+)
 from tests.resp_kv.member.immediate import Immediate
 
 
@@ -52,7 +61,7 @@ def test_only_nodes_with_listeners_get_messages(cluster):
         cluster.relays[0].publish(b"news", text)
     cluster.relays[0].publish(b"other", b"x")
     cluster.relays[0].publish(b"news", b"x", SHARD_KIND)
-    assert client.heard == [b"one", b"two"] and cluster.frames == [(0, 2, "B")] * 3
+    assert client.heard == [b"one", b"two"] and cluster.frames == [(0, 2, "B")] * 2
 
 
 def test_shard_channels_are_apart(cluster):
@@ -72,10 +81,10 @@ def test_a_node_without_listeners_is_left_alone_after_a_while(cluster):
 def test_who_comes_later_is_told(cluster):
     client = cluster.listener(1)
     cluster.disconnect(1, 0)
-    cluster.relays[0].publish(b"news", b"missed")
+    cluster.relays[0].publish(b"news", b"kept")
     cluster.connect(1, 0)
     cluster.relays[0].publish(b"news", b"heard")
-    assert client.heard == [b"heard"]
+    assert client.heard == [b"kept", b"heard"]
 
 
 def test_a_message_has_an_end(cluster, monkeypatch):
@@ -88,9 +97,9 @@ def test_listeners_of_all_nodes_count(cluster):
     listeners = [cluster.listener(number) for number in (0, 1, 1)]
     cluster.listener(2, SHARD)
     cluster.relays[2].channels.subscribe(Client(), PATTERN, b"n*", lambda channel: True)
-    counts = [[relay.channels.count_elsewhere(kind, b"news") for relay in cluster.relays]
+    found = [[relay.channels.count_elsewhere(kind, b"news") for relay in cluster.relays]
               for kind in (PLAIN, SHARD)]
-    assert counts == [[3, 2, 3], [1, 1, 0]]
+    assert found == [[3, 2, 3], [1, 1, 0]]
     cluster.relays[1].channels.leave(listeners[1])
     assert cluster.relays[0].channels.elsewhere.count(PLAIN, b"news") == 1
     cluster.disconnect(1, 0)
@@ -110,8 +119,52 @@ def test_counts_that_were_dropped_are_told_again(cluster):
     assert [cluster.relays[to].channels.elsewhere.count(PLAIN, b"news") for to in (0, 2)] == [2, 2]
 
 
+def test_long_names_are_listed_in_pieces_over_a_connection_that_takes_one_at_a_time(cluster):
+    names = [bytes([number]) * counts.FRAME_BYTES for number in range(4)]
+    clients = [cluster.listener(1, name=name) for name in names]
+    relay, room = cluster.relays[1], []
+
+    def send_if_room(to, frame, send=relay.send):
+        assert len(frame) < 2 * counts.FRAME_BYTES
+        return (to != 0 or len(frame) < 1000 or (room and room.pop())) and send(to, frame)
+
+    relay.send = send_if_room
+    relay.channels.leave(clients[0])
+    late = cluster.listener(1)
+    cluster.relays[0].publish(b"news", b"meanwhile")
+    for _ in names:
+        room.append(True)
+        cluster.tick(100)
+    assert cluster.relays[0].channels.elsewhere.names(PLAIN) == {*names[1:], b"news"}
+    assert late.heard == [b"meanwhile"]
+
+
+def test_a_channel_for_each_request_leaves_nothing_behind(cluster, monkeypatch):
+    monkeypatch.setattr(outbox, "KEPT_BYTES_MAX", 10_000)
+    sender, receiver = cluster.relays[:2]
+    for number in range(300):
+        client = cluster.listener(1, name=b"reply%d" % number)
+        receiver.counts.tell_changes()
+        sender.publish(b"reply%d" % number, b"result")
+        receiver.channels.leave(client)
+        assert client.heard == [b"result"] and sender.outbox.kept_bytes <= 10_000
+    cluster.tick(outbox.KEPT_MS + 1)
+    assert not (sender.outbox.kept or sender.channels.elsewhere.holders[PLAIN] or receiver.counts.began_ms)
+
+
+def test_a_new_connection_repeats_nothing_from_before_a_subscription(cluster):
+    cluster.relays[0].publish(b"news", b"before")
+    client = cluster.listener(1)
+    cluster.relays[0].publish(b"news", b"once")
+    cluster.disconnect(1, 0)
+    cluster.connect(1, 0)
+    cluster.tick(100)
+    assert client.heard == [b"once"]
+
+
 @pytest.mark.parametrize("body", [b"x", b"*3\r\n$1\r\nq\r\n$1\r\na\r\n$1\r\n1\r\n",
                                   b"*3\r\n$1\r\nc\r\n$1\r\na\r\n$2\r\n-1\r\n", b"*1\r\n$1\r\nc\r\n"])
-def test_damaged_counts(cluster, body):
+@pytest.mark.parametrize("kind", [COUNT_KIND, INTEREST_KIND, REGISTER_KIND, REGISTERED_KIND])
+def test_damaged_counts(cluster, kind, body):
     with pytest.raises(BadFrame):
-        cluster[0].member.receive(1, "B", {"flags": COUNT_KIND}, b"", body)
+        cluster[0].member.receive(1, "B", {"flags": kind}, counts.ALL, body)

@@ -4,6 +4,7 @@ import pytest
 
 from cluster.bus.wire import BadFrame
 from cluster.placement.keys import stored_key
+from cluster.timing.timers import EXPIRY_VOTES
 from resp_kv.member import expiry_votes as votes
 from resp_kv.messages.channels import PATTERN
 from tests.resp_kv.replicated import nodes
@@ -73,7 +74,7 @@ def test_a_key_that_was_read_through_all_nodes_is_announced_once(nodes, heard, c
         client.pipeline(words, f"PEXPIRE {words.split()[1]} 50")
     for other in nodes.clients:
         assert other.run("EXISTS", "s", "h", "l") == 3
-    for ms in (100, votes.WAIT_MS, 100, 100):
+    for ms in (100, EXPIRY_VOTES.near_ms, 100, 100):
         expire(nodes, ms)
     assert listeners(heard) == [0, 0, 0, 1, 1, 1, 2, 2, 2]
 
@@ -90,7 +91,7 @@ def test_a_node_that_is_cut_from_the_writer_hears_of_the_expiry(nodes, heard, cl
     nodes.down(2, seen_by=[0])
     nodes.cut = {(0, 2), (2, 0)}
     assert client.run("SET", "k", 1, "PX", 50) == b"OK"
-    for ms in (100, votes.WAIT_MS, 100, 100):
+    for ms in (100, EXPIRY_VOTES.near_ms, 100, 100):
         expire(nodes, ms)
     assert listeners(heard) == [0, 1, 2]
 
@@ -103,7 +104,7 @@ def test_the_event_outlives_any_node_and_is_not_repeated_when_it_wakes(nodes, he
     expire(nodes, 100, others)
     assert listeners(heard) == others
     nodes.up(failed)
-    for ms in (100, votes.WAIT_MS, 100, 100):
+    for ms in (100, EXPIRY_VOTES.near_ms, 100, 100):
         expire(nodes, ms)
     assert listeners(heard) == [0, 1, 2]
 
@@ -114,7 +115,7 @@ def test_the_only_living_replica_that_has_the_key_announces_it(nodes, heard, cli
     nodes.down(0)
     nodes.up(2)
     nodes.down(0)
-    for ms in (100, votes.WAIT_MS, 100, 100):
+    for ms in (100, EXPIRY_VOTES.near_ms, 100, 100):
         expire(nodes, ms, [1, 2])
     assert listeners(heard) == [1, 2]
 
@@ -125,7 +126,7 @@ def test_a_replica_that_has_missed_a_longer_deadline_announces_nothing(nodes, he
     client.run("PEXPIRE", "k", 60_000)
     expire(nodes, 100, [2])
     nodes.up(2)
-    for ms in (votes.WAIT_MS, 100, 100):
+    for ms in (EXPIRY_VOTES.near_ms, 100, 100):
         expire(nodes, ms)
     assert heard == []
     expire(nodes, 60_000)

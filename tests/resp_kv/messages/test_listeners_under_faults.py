@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from resp_kv.member import expiry_votes
+from cluster.timing.timers import EXPIRY_VOTES
 from tests.cluster.topology import document_of
 from tests.resp_kv.messages.relayed import Relayed, heard
 from tests.resp_kv.messages.test_tracking_on_a_cluster import invalidated, told, tracker
@@ -250,5 +250,5 @@ def test_the_vote_of_a_former_replica_makes_no_majority(nodes, subscriber):
 def test_a_replica_that_may_have_lost_writes_reads_the_key_and_does_not_vote(nodes, subscriber):
     miss_a_renewal(nodes)
     nodes[FOLLOWER].coordinator.replica.set_refilling(0, True)
-    expire(nodes, expiry_votes.WAIT_MS + 300)
+    expire(nodes, EXPIRY_VOTES.near_ms + 300)
     assert events(subscriber) == []

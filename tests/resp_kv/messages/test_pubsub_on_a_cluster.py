@@ -2,7 +2,7 @@
 
 import pytest
 
-from resp_kv.messages.reports import FENCE_WAIT_MS
+from cluster.timing.timers import JOB_FENCE
 from tests.resp_kv.messages.relayed import heard, nodes
 
 __all__ = ["nodes"]
@@ -85,5 +85,5 @@ def test_a_reply_does_not_wait_for_ever_for_lost_messages(nodes):
     client, script = nodes.clients[FOLLOWER], "EVAL return(redis.call('publish','c','x')) 0"
     nodes.holds_messages = True
     assert client.pipeline(script) == []
-    nodes.pass_ms(FENCE_WAIT_MS)
+    nodes.pass_ms(JOB_FENCE.near_ms)
     assert heard(client) == client.pipeline(script) == [1]

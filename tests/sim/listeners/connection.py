@@ -7,7 +7,7 @@ import hiredis
 from tests.resp_kv.rig import ReplyError, encode
 
 BROKEN = ReplyError("the connection has broken")
-PUSHES = (b"invalidate", b"message", b"tracking-redir-broken")
+PUSHES = (b"invalidate", b"message", b"pmessage", b"smessage", b"tracking-redir-broken")
 
 
 class Connection:

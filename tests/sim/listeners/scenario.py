@@ -1,7 +1,8 @@
 """`python -m tests.sim --scenario tracking --seeds 1000`, or `expiry`: clients that are told of changes.
 
 Writers change the keys of a spread and a whole database (writers.py). In `tracking`, clients keep copies of
-them (caches.py). In `expiry`, they subscribe to `expired` (subscribers.py). Seeds take the layouts in turn:
+them (caches.py). In `expiry`, they subscribe to `expired` (subscribers.py). In `subscriptions`, they join
+and leave channels (subscriptions.py). Seeds take the layouts in turn:
 
     calm       nothing fails, on three or five nodes
     three      three nodes, under the overlapping faults of `transactions`

@@ -10,8 +10,9 @@ from tests.sim.search import shows
 pytestmark = pytest.mark.slow
 
 JUDGED = {"tracking": ("invalidated copies", "last copies"),
-          "expiry": ("events", "owed events", "replaced deadlines")}
-JUDGED_IF_CALM = {"tracking": ("counted keys",), "expiry": ("prompt events",)}
+          "expiry": ("events", "owed events", "replaced deadlines"),
+          "subscriptions": ("owed messages", "ended subscriptions")}
+JUDGED_IF_CALM = {"tracking": ("counted keys",), "expiry": ("prompt events",), "subscriptions": ()}
 CASES_MIN = 5
 
 
@@ -34,11 +35,14 @@ CAUGHT = {
     "no-weak-readers": ("tracking", "calm", "never told", 7),
     "no-cover": ("tracking", "calm", r"told \d+ times", 0),
     "no-writer": ("tracking", "calm", r"no_loop.* told \d+ times", 28),
+    "no-need": ("tracking", "calm", "not told in time", 0),
     "no-memory": ("expiry", "calm", "hears twice", 0),
     "ahead": ("expiry", "calm", "hears early", 0),
     "one-vote": ("expiry", "five", "deadline that was replaced", 2),
     "only-verdicts": ("expiry", "calm", "does not hear in time", 0),
     "no-repetition": ("expiry", "five", "misses an event", 2),
+    "early": ("subscriptions", "calm", "misses", 0),
+    "nothing-kept": ("subscriptions", "five", "misses", 2),
 }
 
 

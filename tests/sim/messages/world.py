@@ -26,7 +26,6 @@ from unittest.mock import patch
 from cluster.placement.cluster_version import MESSAGES_IN_RECEIPTS
 from resp_kv.messages import arrivals
 from resp_kv.messages.bundles import JobMessages
-from resp_kv.messages.channels import COPY_KIND
 from tests.sim.failover.scenario import failover
 from tests.sim.failover.world import FailoverWorld
 from tests.sim.transactions.checker import Anomaly
@@ -38,14 +37,7 @@ SCRIPT = """redis.call('PUBLISH', 'c', ARGV[1] .. 'a') redis.call('RPUSH', KEYS[
 return {redis.call('PUBLISH', 'c', ARGV[1] .. 'b')}"""
 PUBLISHERS, SUBSCRIBING_MS = 8, 300
 PAUSE_DELAYS = 25               # of a publisher, or after a handover its next message could overtake the last
-send_to = JobMessages.send_to
-
-
-def send_no_copies(self, listening, kind, *rest):
-    return [] if kind == COPY_KIND else send_to(self, listening, kind, *rest)
-
-
-CANARIES = {"": nullcontext, "no-copies": partial(patch.object, JobMessages, "send_to", send_no_copies),
+CANARIES = {"": nullcontext, "no-copies": partial(patch.object, JobMessages, "send_copy", lambda *_: None),
             "no-names": partial(patch.object, arrivals, "NAMES_MAX", 0)}
 
 

@@ -1,0 +1,214 @@
+"""Each node tells the others how many of its clients listen to each channel and pattern.
+
+The counts serve PUBSUB and the reply of PUBLISH. From cluster version 4 on, they also decide where a message
+goes (outbox.py). A new connection begins with a *listing* of all counts, and only changes follow. A listing
+that does not fit into its connection goes on at the next tick.
+
+    B   with INTEREST_KIND (relay.py), body: RESP arrays of a letter for the kind, the name, the count, and
+        the sender's time at which the name got its first listener
+        key FIRST, MORE, LAST or ALL: these parts of a listing, or all of it
+        key of digits: changes, whose confirmations wait for the receiver for at least so many milliseconds
+    B   with COUNT_KIND, below cluster version 4: the same without times. The key ALL begins a listing
+        key ASK, in any version: send a listing
+"""
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from cluster.bus.wire import BadFrame
+from cluster.placement.cluster_version import MESSAGES_BY_INTEREST
+from cluster.placement.document import Document
+from resp_kv.errors import ProtocolError
+from resp_kv.member.interest.outbox import MESSAGE_BYTES_MAX, Outbox
+from resp_kv.member.protocol import MessageHandler, PeerProtocol
+from resp_kv.messages.channels import COUNT_KIND, INTEREST_KIND, PATTERN, PLAIN, SHARD, Topic
+from resp_kv.resp.encoding import decoded_commands, encoded_commands
+
+ASK, FIRST, MORE, LAST, ALL = b"ask", b"first", b"more", b"last", b"all"
+COUNTS_AT_ONCE, FRAME_BYTES = 1000, 1 << 20
+CHANGES_AT_ONCE = 100              # between two ticks; more wait for the next one, or for their confirmation
+SURPLUS_MAX = 10_000               # names of a listing beyond those that have listeners
+LETTERS = {PLAIN: b"c", PATTERN: b"p", SHARD: b"s"}
+KINDS = {letter: kind for kind, letter in LETTERS.items()}
+
+
+@dataclass(slots=True)
+class Listing:
+    untold: dict[Topic, None]
+    has_begun: bool = False
+
+
+class SharedCounts(PeerProtocol):
+    """`local` is the LocalMember."""
+
+    def __init__(self, local: Any, outbox: Outbox) -> None:
+        self.local = local
+        self.outbox = outbox
+        self.channels = local.node.channels
+        self.audience = self.channels.elsewhere
+        self.has_times = False                             # the cluster version allows INTEREST_KIND
+        self.began_ms: dict[Topic, int] = {}               # of all that have listeners here
+        self.changed: dict[Topic, None] = {}
+        self.changes = 0                                   # since the last tick
+        self.listings: dict[int, Listing] = {}             # by their receiver
+        self.listed: set[int] = set()                      # members whose listing has begun to arrive
+        self.unlisted: dict[int, set[Topic]] = {}          # known names that it has not brought so far
+        self.channels.counted = self.count_has_changed
+
+    def messages(self) -> Mapping[int, MessageHandler]:
+        return {COUNT_KIND: self.heard_counts, INTEREST_KIND: self.heard_interest}
+
+    # -- the listeners here -------------------------------------------------------------------
+
+    def count_has_changed(self, kind: str, name: bytes) -> None:
+        """Others hear of it at once, unless there are many: a client may leave ten thousand channels."""
+        if len(name) > MESSAGE_BYTES_MAX:
+            return
+        if self.channels.count_here(kind, name):
+            self.began_ms.setdefault((kind, name), self.local.coordinator.clock.now_ms)
+        else:
+            self.began_ms.pop((kind, name), None)
+        self.changed[kind, name] = None
+        self.changes += 1
+        if self.changes <= CHANGES_AT_ONCE:
+            self.tell_changes()
+
+    def tell_changes(self) -> None:
+        if not self.changed:
+            return
+        changed, self.changed = self.changed, {}
+        bodies = [self.encoded(batch) for batch in batches(changed)]
+        for member in list(self.local.outgoing):
+            if member in self.listings:
+                self.listings[member].untold.update(changed)
+                continue
+            key = b"%d" % self.local.calls.patience_ms(member) if self.has_times else b""
+            if not all(self.send(member, key, body) for body in bodies):
+                self.begin_listing(member)
+
+    def begin_listing(self, member: int) -> None:
+        self.listings[member] = Listing(dict.fromkeys(self.began_ms))
+        self.continue_listing(member)
+
+    def continue_listing(self, member: int) -> None:
+        listing = self.listings[member]
+        for batch in batches(list(listing.untold)):
+            if not self.send(member, self.key_of(listing, len(batch)), self.encoded(batch)):
+                return
+            listing.has_begun = True
+            for topic in batch:
+                del listing.untold[topic]
+        del self.listings[member]
+
+    def key_of(self, listing: Listing, count: int) -> bytes:
+        if not self.has_times:
+            return b"" if listing.has_begun else ALL
+        if count == len(listing.untold):
+            return LAST if listing.has_begun else ALL
+        return MORE if listing.has_begun else FIRST
+
+    def encoded(self, topics: list[Topic]) -> bytes:
+        lines = [[LETTERS[kind], name, b"%d" % self.channels.count_here(kind, name),
+                  b"%d" % self.began_ms.get((kind, name), 0)] for kind, name in topics]
+        return bytes(encoded_commands(lines if self.has_times else [line[:-1] for line in lines]))
+
+    def send(self, member: int, key: bytes, body: bytes) -> bool:
+        kind = INTEREST_KIND if self.has_times else COUNT_KIND
+        return bool(self.local.relay.send_one(member, kind, key, body))
+
+    def tick(self) -> None:
+        self.changes = 0
+        self.tell_changes()
+        for member, listing in list(self.listings.items()):
+            if not self.local.is_connected(member):
+                del self.listings[member]
+            elif len(listing.untold) > len(self.began_ms) + SURPLUS_MAX:
+                self.begin_listing(member)
+            else:
+                self.continue_listing(member)
+
+    def on_connected(self, member: int) -> None:
+        self.begin_listing(member)
+
+    def on_document(self, document: Document) -> None:
+        """A node of the release before relies on a listing with each document."""
+        if not self.has_times:
+            self.has_times = document.cluster_version >= MESSAGES_BY_INTEREST
+            for member in list(self.local.outgoing):
+                self.begin_listing(member)
+
+    # -- the listeners elsewhere --------------------------------------------------------------
+
+    def ask_if_unknown(self, member: int) -> None:
+        """A listing is ignored if it comes before the document that makes its sender a member."""
+        if member not in self.listed:
+            self.local.relay.send_one(member, COUNT_KIND, ASK, b"")
+
+    def heard_counts(self, member: int, key: bytes, body: bytes) -> None:
+        if key == ASK:
+            self.begin_listing(member)
+            return
+        lines = decoded(body, 1)
+        if key == ALL:
+            self.on_member_lost(member)
+            self.listed.add(member)
+        self.outbox.serve_by_kind(member)
+        self.take(member, lines)
+
+    def heard_interest(self, member: int, key: bytes, body: bytes) -> None:
+        lines = decoded(body, 2)
+        if key in (FIRST, ALL):
+            self.listed.add(member)
+            self.unlisted[member] = self.audience.topics_of(member)
+        elif key not in (MORE, LAST) and not key.isdigit():
+            raise BadFrame("damaged counts of listeners")
+        if member not in self.listed:
+            return
+        began_ms = {topic: at_ms for topic, (count, at_ms) in lines.items()
+                    if count and not self.audience.count_at(member, *topic)}
+        self.take(member, lines)
+        if key.isdigit():
+            self.outbox.note_changes(member, began_ms, int(key))
+        elif member in self.unlisted:
+            self.unlisted[member].difference_update(lines)
+            self.outbox.note_listed(member, began_ms, is_last=key in (LAST, ALL))
+            if key in (LAST, ALL):
+                self.take(member, {topic: [0] for topic in sorted(self.unlisted.pop(member))})
+
+    def take(self, member: int, lines: dict[Topic, list[int]]) -> None:
+        counts = [(kind, name, numbers[0]) for (kind, name), numbers in lines.items()]
+        self.audience.heard(member, counts)
+        for kind, name, count in counts:
+            if kind == SHARD and count and self.channels.count_here(SHARD, name):
+                self.channels.shard_is_shared(name)
+
+    def on_member_lost(self, member: int) -> None:
+        self.audience.forget(member)
+        self.listed.discard(member)
+        self.unlisted.pop(member, None)
+
+
+def batches(topics: Iterable[Topic]) -> Iterator[list[Topic]]:
+    """Yield the names for each frame. Without names, there is one empty frame."""
+    batch: list[Topic] = []
+    size = 0
+    for topic in topics:
+        if len(batch) == COUNTS_AT_ONCE or size >= FRAME_BYTES:
+            yield batch
+            batch, size = [], 0
+        batch.append(topic)
+        size += len(topic[1])
+    yield batch
+
+
+def decoded(body: bytes, width: int) -> dict[Topic, list[int]]:
+    """Return the `width` numbers of each name. Raises BadFrame."""
+    try:
+        lines, used = decoded_commands(body)
+        found = {(KINDS[letter], name): list(map(int, words)) for letter, name, *words in lines}
+    except (ProtocolError, ValueError, KeyError) as error:
+        raise BadFrame(f"damaged counts of listeners: {error}") from None
+    if used != len(body) or any(len(numbers) != width or numbers[0] < 0 for numbers in found.values()):
+        raise BadFrame("damaged counts of listeners")
+    return found

@@ -1,0 +1,194 @@
+"""Subscriptions and tracked reads miss nothing, although only their own nodes are sent anything."""
+
+import pytest
+
+from resp_kv.member.interest.registrations import REVIEW_MS
+from tests.sim.costs.cluster import simulated
+from tests.sim.listeners.canaries import CANARIES
+
+pytestmark = pytest.mark.slow
+
+K_CHANGED, ALL_CHANGED = [b"invalidate", [b"k"]], [b"invalidate", None]
+TRACK = "CLIENT", "TRACKING", "on"
+
+
+def texts(client):
+    return [message[-1] for message in client.messages]
+
+
+def client_at(cluster, node, *commands, database=0):
+    client = cluster.connect(node, database)
+    client.pipeline(("HELLO", 3), *commands)
+    return client
+
+
+def outsiders(cluster, database=0):
+    return sorted(set(range(len(cluster.machines))) - set(cluster.replicas_of("k", database)))
+
+
+def both_ways(node, others):
+    return [pair for other in others for pair in ((node, other), (other, node))]
+
+
+# -- subscriptions ----------------------------------------------------------------------------
+
+def test_distant_subscriptions_share_a_round_trip_and_hold_when_they_are_confirmed():
+    with simulated("abc", 300) as cluster:
+        publisher = cluster.connect(1)
+        publisher.call("PUBLISH", "c199", "before")
+        client = client_at(cluster, 0, *[("SUBSCRIBE", f"c{number}") for number in range(200)])
+        assert (client.round_trips, publisher.call("PUBLISH", "c199", "first")) == (1, 1)
+        for keyed in ([], [("INCR", "k")]):
+            client.pipeline(("UNSUBSCRIBE", "d"), ("MULTI",), *keyed, ("SUBSCRIBE", "d"), ("EXEC",))
+            assert publisher.call("PUBLISH", "d", "queued") == 1
+            cluster.wait_ms(200)
+        assert texts(client) == [b"first", b"queued", b"queued"]
+
+
+def test_a_frozen_node_delays_one_confirmation_and_publishes_in_order_when_it_wakes():
+    with simulated("aaa") as cluster:
+        client, publisher = client_at(cluster, 0, ("SUBSCRIBE", "old")), cluster.connect(1)
+        cluster.machines[1].pause(2000)
+        publisher.ask([("PUBLISH", "new", 1), ("PUBLISH", "old", 2), ("PUBLISH", "newer", 3)], None)
+        client.call("SUBSCRIBE", "new")
+        client.call("SUBSCRIBE", "newer")
+        assert client.took_ms < 10
+        cluster.wait_ms(1500)
+        assert texts(client) == [b"1", b"2", b"3"]
+
+
+@pytest.mark.parametrize("break_ms", [100, 60_000])
+def test_a_node_that_was_cut_off_sends_what_it_has_published_since_the_subscription(break_ms):
+    with simulated("aaaa", replication=3, break_ms=(break_ms, break_ms)) as cluster:
+        leader, [node] = cluster.replicas_of("k")[0], outsiders(cluster)
+        publisher, client = cluster.connect(leader), client_at(cluster, node, ("SUBSCRIBE", "old"))
+        for one in (publisher, client):
+            one.call("CONFIG", "SET", "notify-keyspace-events", "K$x")
+        cluster.network.block(pairs := both_ways(node, cluster.replicas_of("k")), 1)
+        publisher.call("PUBLISH", "new", "before")
+        cluster.wait_ms(1000)
+        client.pipeline(("SUBSCRIBE", "new"), ("PSUBSCRIBE", "__key*"))
+        publisher.call("PUBLISH", "new", "plain")
+        follower = cluster.connect(cluster.replicas_of("k")[1])
+        follower.call("EVAL", "redis.call('PUBLISH', 'new', 'lua')", 1, "k")
+        publisher.call("SET", "k", "1", "PX", 10)
+        cluster.wait_ms(200)
+        cluster.network.block(pairs, -1)
+        cluster.wait_ms(500)
+        assert [text for text in texts(client) if text != b"expired"] == [b"plain", b"lua", b"set"]
+        assert texts(client).count(b"expired") == 1
+
+
+def test_a_restarted_node_publishes_and_subscribes_before_it_has_met_the_others():
+    with simulated("abc", 300) as cluster:
+        old = client_at(cluster, 0, ("SUBSCRIBE", "c"))
+        cluster.machines[1].crash(False)
+        cluster.wait_ms(1000)
+        cluster.machines[1].start()
+        new = client_at(cluster, 1, ("PUBLISH", "c", "from it"), ("SUBSCRIBE", "d"))
+        old.call("PUBLISH", "d", "to it")
+        cluster.wait_ms(1000)
+        assert (texts(old), texts(new)) == ([b"from it"], [b"to it"])
+
+
+def test_subscriptions_and_copies_outlast_the_upgrade():
+    with simulated("aaaaa", replication=3, first_version=3) as cluster:
+        node, other = outsiders(cluster)
+        client = client_at(cluster, node, TRACK, ("GET", "k"), ("SUBSCRIBE", "c"))
+        writer = cluster.connect(other)
+        cluster.upgrade.ask()
+        for number in range(100):
+            writer.call("PUBLISH", "c", number)
+            cluster.wait_ms(30)
+        assert all(machine.node.member.relay.outbox.known.bit_count() == 4 for machine in cluster.machines)
+        writer.call("SET", "k", "1")
+        cluster.wait_ms(10)
+        assert texts(client) == [*[b"%d" % number for number in range(100)], [b"k"]]
+
+
+# -- tracking ---------------------------------------------------------------------------------
+
+READS = [
+    [TRACK, ("MGET", "j", "k")],
+    [(*TRACK, "OPTIN"), ("CLIENT", "CACHING", "yes"), ("GET", "k")],
+    [(*TRACK, "OPTOUT"), ("MULTI",), ("GET", "k"), ("EXEC",)],
+    [("MULTI",), TRACK, ("GET", "k"), ("EXEC",)],
+    [TRACK, ("EVAL", "return redis.call('GET', 'k')", 1, "{k}declared")],
+    [(*TRACK, "BCAST", "PREFIX", "k")],
+    [("MULTI",), (*TRACK, "BCAST"), ("EXEC",)],
+]
+
+
+@pytest.mark.parametrize("database", [0, 1])
+def test_each_way_to_read_registers_first_and_is_told_once(database):
+    with simulated("aaaaa", replication=3, partitions=16) as cluster:
+        node, other = outsiders(cluster, database)
+        writer = cluster.connect(other, database)
+        for commands in READS:
+            writer.call("INCR", "k")
+            cluster.wait_ms(20)
+            client = client_at(cluster, node, *commands, database=database)
+            writer.call("INCR", "k")
+            cluster.wait_ms(600)
+            assert client.messages == [K_CHANGED], commands
+            client.close()
+            cluster.wait_ms(200)
+            assert not cluster.machines[node].node.member.registrations.entries
+
+
+@pytest.mark.parametrize("canary", ["", "unregistered"])
+def test_no_write_falls_between_a_read_and_its_registration(canary):
+    with CANARIES[canary](), simulated("aaaa", replication=3) as cluster:
+        client = client_at(cluster, *outsiders(cluster), TRACK)
+        writer = cluster.connect(cluster.replicas_of("k")[0])
+        assert client.call("GET", "k") is None
+        writer.call("SET", "k", "1")
+        cluster.wait_ms(1000)
+        assert client.messages == ([] if canary else [K_CHANGED])
+
+
+def test_a_distant_pipeline_registers_all_its_partitions_in_one_round_trip():
+    with simulated("abc", 300, partitions=16) as cluster:
+        client = client_at(cluster, 0, TRACK, ("KV.CONSISTENCY", "READ", "ONE"))
+        for round_trips in (1, 0):
+            client.pipeline(*[("GET", number) for number in range(100)])
+            assert client.round_trips == round_trips
+
+
+def test_a_registration_lasts_as_long_as_a_copy():
+    with simulated("aaaa", replication=3) as cluster:
+        client = client_at(cluster, *outsiders(cluster), TRACK, ("GET", "k"), TRACK)
+        writer = cluster.connect(cluster.replicas_of("k")[0])
+        for frames in (3, 0):
+            cluster.wait_ms(2 * REVIEW_MS + 200)
+            with cluster.counting() as traffic:
+                writer.call("SET", "k", "1")
+                cluster.wait_ms(15)
+            assert (traffic.frame_count(kinds="B"), client.messages) == (frames, [K_CHANGED])
+
+
+@pytest.mark.parametrize("is_written", [False, True])
+def test_a_replica_that_confirms_late_invalidates_all_keys_if_it_has_withheld_a_change(is_written):
+    with simulated("aaaa", replication=3, break_ms=(60_000, 60_000)) as cluster:
+        [node], replicas = outsiders(cluster), cluster.replicas_of("k")
+        client = client_at(cluster, node, TRACK)
+        cluster.network.block(pairs := both_ways(node, replicas[-1:]), 1)
+        client.call("GET", "k")
+        if is_written:
+            cluster.connect(replicas[0]).call("SET", "k", "1")
+        cluster.wait_ms(50)
+        cluster.network.block(pairs, -1)
+        cluster.wait_ms(50)
+        assert client.messages == [K_CHANGED, ALL_CHANGED] * is_written
+
+
+@pytest.mark.parametrize("canary", ["", "no-moves"])
+def test_a_copy_is_invalidated_after_all_its_replicas_have_changed(canary):
+    with CANARIES[canary](), simulated("aaa", replication=1) as cluster:
+        node, heir = outsiders(cluster)
+        client = client_at(cluster, node, TRACK, ("GET", "k"))
+        cluster.moves.wish(((heir,),) * cluster.partitions)
+        cluster.wait_until(lambda: list(cluster.replicas_of("k")) == [heir] and cluster.moves.is_settled())
+        cluster.connect(heir).call("SET", "k", "1")
+        cluster.wait_ms(50)
+        assert client.messages == ([] if canary else [K_CHANGED])

@@ -31,7 +31,7 @@ from cluster.members.detector import DOWN
 from cluster.members.founding import Settings
 from cluster.members.timekeeper import Timekeeper
 from cluster.mending.mender import Mender
-from cluster.placement.cluster_version import CENTRE_RELAY, OLDEST, PATCHES
+from cluster.placement.cluster_version import CENTRE_RELAY, OLDEST, ONE_LOG_ACROSS_CENTRES, PATCHES
 from cluster.placement.document import DOCUMENT_FILE
 from cluster.placement.member import GONE
 from cluster.quorum import levels
@@ -174,6 +174,7 @@ class ClusterNode(membership.Events):
         self.coordinator.leases.gaps.is_new = (
             self.membership.generation == 1 and not self.membership.founding.has_data)
         self.coordinator.leases.use_document(document)
+        self.coordinator.roster.orders_centres = document.cluster_version >= ONE_LOG_ACROSS_CENTRES
         self.coordinator.use_members(list(document.members), me, actor, plans)
         self.coordinator.affinity.use_members(list(document.present))
         gone = [member for member, standing in enumerate(document.standings) if standing.state == GONE]

@@ -62,8 +62,8 @@ cdef Py_ssize_t LONG_STRING_BYTES = 8 << 10, HELD_BYTES_MAX = 1 << 20
 cdef object FOR_STAMP = object()                       # in `wanted`: the key is only to be overwritten
 cdef object GUESSED = object()                         # in `wanted`: the key's State is only a guess
 cdef Py_ssize_t UNCHECKED_BYTES_MAX = write_limit.BYTES_MIN // 2
-FLUSH_NOT_LOGGED = ("ERR on a cluster a script can flush only the whole database that it runs in, in one "
-                    "data centre, at write level QUORUM or above")
+FLUSH_NOT_LOGGED = ("ERR on a cluster a script can flush only the whole database that it runs in, at write "
+                    "level QUORUM or above (across data centres, from cluster version 4 on)")
 cdef Py_ssize_t CLOCK_ENTRIES_MAX = 1 << 16            # replicas prune the clocks, and a View does not
 
 
@@ -328,7 +328,7 @@ cdef class View:
         """Delete all keys of the whole database whose empty key this is. From here on the run sees each of
         them as a replica will after its sweep: deleted with the dot of the flush. Raises StoreError."""
         cdef int database = <uint8_t>key[DATABASE_AT]
-        if self.leader is None or self.leader.plan.near != self.leader.plan.everywhere or (
+        if self.leader is None or not may_log_flush(self) or (
                 database < WHOLE or not self.locked or unit_of(key) != unit_of(next(iter(self.locked)))):
             raise StoreError(FLUSH_NOT_LOGGED)
         self.clock.follow(self.coordinator.env.store.greatest_hlc())
@@ -696,8 +696,16 @@ cdef class View:
         return versions if self.used is None else versions + self.used.versions()
 
 
+cdef bint may_log_flush(View view) except -1:
+    """Return whether a View's log takes a flush. For a command that is not in a script, the client's node has
+    looked at the cluster version, of which it may have heard before this one."""
+    cdef Leader leader = view.leader
+    return not leader.log.is_local and (
+        not view.is_synchronous() or view.coordinator.roster.has_one_log(leader.plan, leader.level))
+
+
 cdef inline bint has_plain_writes(Plan plan, int database) noexcept:
-    """Return whether writes of a physical database go around its log at a level that takes one."""
+    """Return whether writes of a physical database may go around its log at a level that takes one."""
     return database < WHOLE or (database < RECEIPTS and plan.near != plan.everywhere)
 
 

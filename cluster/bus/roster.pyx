@@ -306,18 +306,18 @@ cdef class Roster:
         return -plan.cohort * (MEMBERS_MAX + 1) + self.responsive(plan, level)
 
     cdef bint has_one_log(self, Plan plan, int level) except -1:
-        """Return whether a level takes a commit log, and all levels that do take the same one."""
-        return plan.near == plan.everywhere and is_logged_level(plan, level)
+        """Return whether a level takes the commit log over all replicas, and that orders whole databases."""
+        return is_logged_level(plan, level) and (
+            plan.near == plan.everywhere or (self.orders_centres and level != LOCAL_QUORUM))
 
     cpdef bint has_one_order(self, int database, int read_level, int write_level, uint8_t flags) except -1:
-        """Return whether all commands of a physical database go through its leader at these levels. They do
-        in a whole database with one log, unless fallbacks stand in for a majority."""
-        if database < WHOLE:
-            return False
-        cdef Plan plan = self.plan_of(key_of_database(database))
-        return self.has_one_log(plan, write_level) and (
-            read_level == write_level or self.has_one_log(plan, read_level)) and (
-                not self.needs_fallbacks(plan, database, flags))
+        """Return whether all commands of a physical database go through its leader at these levels."""
+        return database >= WHOLE and self.env.monotonic_ms >= self.local_until_ms[<uint8_t>database] and (
+            takes_one_log(self, database, read_level, write_level, flags))
+
+    def has_one_leader(self, int database, int read_level, int write_level, uint8_t flags):
+        """The same, whether or not the database `has_local_writers`."""
+        return database >= WHOLE and takes_one_log(self, database, read_level, write_level, flags)
 
     cdef int note_write(self, const char* key, int level) except -1:
         """A client of this node writes a stored key of a whole database. If that has several logs, call
@@ -371,21 +371,29 @@ cdef class Roster:
 
     cdef int ranked(self, Plan plan, int rank) noexcept:
         """Return the position of the readable replica that has this rank as a coordinator: the favoured node
-        comes first, the others follow as they are placed, and demoted ones are last."""
+        comes first, and the others follow as they are placed. Outlying ones rank behind those, since each of
+        their quorums crosses to another data centre, and demoted ones are last."""
         cdef int favoured = -1 if self.favoured < 0 else plan.position(self.favoured), i, position
-        cdef uint32_t demoted = self.demoted[plan.partition] if plan.partition >= 0 else 0, is_demoted
+        cdef uint32_t demoted = self.demoted[plan.partition] if plan.partition >= 0 else 0, tier
+        cdef uint32_t outlying = plan.outlying if self.orders_centres else 0
         if favoured >= plan.readable:
             favoured = -1
-        if demoted == 0:
+        if demoted == 0 and outlying == 0:
             return with_favoured_first(rank, favoured)
-        for is_demoted in range(2):
+        if favoured >= 0:
+            outlying &= ~(<uint32_t>1 << favoured)
+        for tier in range(4):
             for i in range(plan.readable):
                 position = with_favoured_first(i, favoured)
-                if demoted >> position & 1 == is_demoted:
+                if 2 * (demoted >> position & 1) + (outlying >> position & 1) == tier:
                     if rank == 0:
                         return position
                     rank -= 1
         return 0
+
+    def is_outlying(self, Plan plan, int member):
+        """Return whether a replica ranks behind those of a data centre that has a majority."""
+        return self.orders_centres and bool(plan.outlying >> plan.position(member) & 1)
 
     def next_in_rank(self, Plan plan, int member):
         """Return the readable replicas that rank behind a member."""
@@ -491,6 +499,13 @@ cdef inline int with_favoured_first(int rank, int favoured) noexcept:
     if rank > favoured:
         return rank
     return favoured if rank == 0 else rank - 1
+
+
+cdef inline bint takes_one_log(Roster roster, int database, int read, int write, uint8_t flags) except -1:
+    """Return whether both levels take the one log of a whole database, and no fallbacks stand in for it."""
+    cdef Plan plan = roster.plan_of(key_of_database(database))
+    return roster.has_one_log(plan, write) and (read == write or roster.has_one_log(plan, read)) and (
+        not roster.needs_fallbacks(plan, database, flags))
 
 
 cdef bint is_logged_level(Plan plan, int level) except -1:

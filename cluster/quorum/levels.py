@@ -12,6 +12,7 @@ A level travels between nodes as a small number (`code`): 1 to 99 is that many r
 have the codes below. Cassandra's words and meanings.
 """
 
+from collections.abc import Sequence
 from typing import Any
 
 from cluster.quorum.need import Need
@@ -160,3 +161,12 @@ def masks_by_place(places, among):
 
 def majority(mask):
     return mask.bit_count() // 2 + 1
+
+
+def outlying(places: Sequence[str]) -> int:
+    """Return, as bits, the replicas outside the data centre that has a majority of them; 0 if none has."""
+    everywhere = (1 << len(places)) - 1
+    for mask in masks_by_place(places, everywhere).values():
+        if mask.bit_count() >= majority(everywhere):
+            return int(everywhere & ~mask)
+    return 0

@@ -37,6 +37,8 @@ cdef class Plan:
         if assignment is not None:
             self.use(assignment)
         self.may_lease = len(set(self.sets)) == 1 and 3 <= self.count <= HOLDERS_MAX
+        if self.near != self.everywhere:
+            self.outlying = levels.outlying(self.places[:self.readable])
         self.read_needs, self.write_needs = {}, {}
         self.last_read_level = self.last_write_level = -1      # no level: 0 may come from another node
         for level in range(self.readable + 1, copies + 1):

@@ -27,6 +27,7 @@ from cluster.errors import StoreError
 from cluster.repair.fetch import Fetch
 from cluster.repair.format import BadRepair
 from cluster.standing.format import numbers_in, set_of
+from cluster.standing.holdings import Holdings
 from cluster.standing.inquiry import Inquiries, Inquiry
 
 KEY = b"\x40\x10"
@@ -81,8 +82,12 @@ class Completeness:
         self.stamp, self.saved_hlc, self.fetches = 0, -1, 0
         self.damaged_fetches = 0           # that a damaged replica has refused
 
+    @property
+    def holdings(self) -> Holdings:
+        return self.inquiries.holdings
+
     def use_plans(self) -> None:
-        held = self.inquiries.holdings.written[self.coordinator.roster.me]
+        held = self.holdings.written[self.coordinator.roster.me]
         if self.saved_hlc < 0:
             self.stamp, text = self.env.store.fetch_stamped(KEY)
             self.saved_hlc = int.from_bytes(text or b"", "little")
@@ -105,7 +110,7 @@ class Completeness:
     def is_evident(self, partitions: int) -> bool:
         """Return whether these are known to be complete without a question: each has no other replica, or
         this node holds its read lease."""
-        holdings = self.inquiries.holdings
+        holdings = self.holdings
         return not partitions & (self.inquiries.refilling() | ~holdings.mine) and bool(
             self.coordinator.leases.covers_partitions(numbers_in(partitions & holdings.shared)))
 
@@ -140,7 +145,7 @@ class Completeness:
         if self.is_evident(partitions):
             then(True)
         else:
-            self.inquiries.ask(partitions, inquired)
+            self.inquiries.ask(partitions, inquired, self.holdings)
 
     # -- the induction ------------------------------------------------------------------------
 
@@ -220,7 +225,7 @@ class Completeness:
 
     def save(self) -> None:
         """The record follows the writes that it speaks of in the store's log, so no crash parts them."""
-        hlc = min(self.complete_hlcs(self.inquiries.holdings.all).values(), default=0)
+        hlc = min(self.complete_hlcs(self.holdings.all).values(), default=0)
         if hlc != self.saved_hlc:
             self.stamp = max(self.stamp + 1, self.env.clock.last)
             with suppress(StoreError):
@@ -258,7 +263,7 @@ class CatchUp:
     def note_silence(self, silent_ms: int) -> None:
         if silent_ms >= SILENCE_MS and not self.is_checking_sources:
             self.is_checking_sources = True
-            self.completeness.inquiries.ask(self.partitions, self.check_sources)
+            self.completeness.inquiries.ask(self.partitions, self.check_sources, self.completeness.holdings)
 
     def check_sources(self, inquiry: Inquiry) -> None:
         """End at once if a source has frozen or lost its disk, and the next try can do without it."""

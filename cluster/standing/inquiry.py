@@ -55,11 +55,12 @@ class Inquiries:
 
     # -- asking -------------------------------------------------------------------------------
 
-    def ask(self, partitions: int, then: Callable[["Inquiry"], None]) -> None:
+    def ask(self, partitions: int, then: Callable[["Inquiry"], None],
+            holdings: Holdings | None = None) -> None:
         """Begin an Inquiry, which waits longer if it has no majority of one of these partitions."""
         if not (self.meet_until_ms or self.env.clock.agreed):  # a client has come before the first tick
             self.expect_members()
-        inquiry = Inquiry(self, self.next_number(), partitions, then)
+        inquiry = Inquiry(self, self.next_number(), partitions, then, holdings or self.holdings)
         self.open[inquiry.number] = inquiry
         inquiry.look()
 
@@ -115,9 +116,9 @@ class Inquiry:
     holds the partitions of which a majority has answered."""
 
     def __init__(self, inquiries: Inquiries, number: int, wanted: int,
-                 then: Callable[["Inquiry"], None]) -> None:
+                 then: Callable[["Inquiry"], None], holdings: Holdings) -> None:
         self.inquiries, self.number, self.wanted, self.then = inquiries, number, wanted, then
-        self.env, self.roster, self.holdings = inquiries.env, inquiries.roster, inquiries.holdings
+        self.env, self.roster, self.holdings = inquiries.env, inquiries.roster, holdings
         repairer = inquiries.coordinator.repairer
         self.began_ms = self.roster.running_ms()
         self.lease_beat: int = inquiries.coordinator.leases.beat

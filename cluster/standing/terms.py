@@ -9,7 +9,8 @@ from typing import Any
 
 from cluster.errors import StoreError
 from cluster.quorum.failure import refusal
-from cluster.standing.completeness import Completeness
+from cluster.standing.completeness import Completeness, Proof
+from cluster.standing.holdings import Holdings
 
 WATCH_MS = 50
 TOO_FEW = refusal("NOQUORUM too few replicas gave the keys of this database")
@@ -27,25 +28,49 @@ class Confirmation:
         self.wake()
 
 
+class GlobalCompleteness(Completeness):
+    """Proves it among all data centres, for a node whose own proofs concern only its own. It holds for one
+    topology, and stores nothing."""
+
+    def __init__(self, local: Completeness) -> None:
+        super().__init__(local.coordinator, local.inquiries)
+        self.local_holdings = local.holdings
+        self.all_holdings = Holdings(local.coordinator.roster, is_local=False)
+        self.proofs = [Proof(self.all_holdings.mine, 0, None)]
+
+    @property
+    def holdings(self) -> Holdings:
+        return self.all_holdings
+
+
 class CompleteTerms:
     def __init__(self, completeness: Completeness) -> None:
         self.completeness = completeness
-        self.terms: dict[int, int] = {}        # by partition: the last term that began with all its keys
+        self.of_all_centres: GlobalCompleteness | None = None
+        self.terms: dict[int, int] = {}        # by log: the last term that began with all its keys
 
-    def work_for(self, partition: int, term: int,
-                 execution: Any) -> Iterator[tuple[int, Confirmation]] | None:
+    def work_for(self, log: Any, term: int, execution: Any) -> Iterator[tuple[int, Confirmation]] | None:
         """Return what an Execution has to wait for before it scans (`Opening.work`), or None."""
-        if self.terms.get(partition) == term or self.completeness.is_evident(1 << partition):
+        if self.terms.get(log.group) == term or self.completeness_of(log).is_evident(1 << log.partition):
             return None
-        return self.confirm(partition, term, execution)
+        return self.confirm(log, term, execution)
 
-    def confirm(self, partition: int, term: int, execution: Any) -> Iterator[tuple[int, Confirmation]]:
+    def completeness_of(self, log: Any) -> Completeness:
+        """The node's proofs follow its default read level, which may ask fewer replicas than a log has."""
+        holdings, plan = self.completeness.holdings, self.completeness.coordinator.roster.plans[log.partition]
+        if log.is_local or not holdings.is_local or plan.near == plan.everywhere:
+            return self.completeness
+        if self.of_all_centres is None or self.of_all_centres.local_holdings is not holdings:
+            self.of_all_centres = GlobalCompleteness(self.completeness)
+        return self.of_all_centres
+
+    def confirm(self, log: Any, term: int, execution: Any) -> Iterator[tuple[int, Confirmation]]:
         """Raises StoreError."""
         confirmation = Confirmation()
-        self.completeness.confirm(1 << partition, True, confirmation.end)
+        self.completeness_of(log).confirm(1 << log.partition, True, confirmation.end)
         while confirmation.is_complete is None:
             execution.note_progress()
             yield WATCH_MS, confirmation
         if not confirmation.is_complete:
             raise StoreError(TOO_FEW)
-        self.terms[partition] = term
+        self.terms[log.group] = term

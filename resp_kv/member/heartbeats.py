@@ -141,6 +141,7 @@ class Heartbeats(PeerProtocol):
         plan = coordinator.roster.plan_for(stored_key(number, b""))
         holders = list(filter(self.counts, plan.replicas)) or plan.replicas
         candidates = [member for member in plan.replicas[:plan.readable] if member in holders]
+        candidates.sort(key=lambda member: coordinator.roster.is_outlying(plan, member))
         quorum = 1 if self.write_level in NO_MAJORITY_LEVELS else len(candidates) // 2 + 1
         # A busy member may miss plain writes, but its clients stay with it until their command has ended.
         demoted = [member for member in candidates

@@ -9,10 +9,12 @@ thread, file or clock: those are behind the ClusterNode's Environment, the Node'
 """
 
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import TypeVar
 
 from cluster.node import ClusterNode
 from cluster.placement.document import Document
+from cluster.quorum.levels import code_of
 from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.member.adapters import Blocking, Claims, SharedChoices, SharedCode
 from resp_kv.member.caching import Caching
@@ -21,6 +23,7 @@ from resp_kv.member.heartbeats import Heartbeats
 from resp_kv.member.host import MemberHost
 from resp_kv.member.interest.registrations import Registrations
 from resp_kv.member.interest.registry import Registry
+from resp_kv.member.log_use import LogUse
 from resp_kv.member.peer_calls import CLIENT_IDS_A_MEMBER, PeerCalls
 from resp_kv.member.pressure import SharedPressure
 from resp_kv.member.protocol import FrameHandler, Header, PeerProtocol
@@ -38,6 +41,7 @@ from resp_kv.routing.router import Router
 from resp_kv.routing.unformed import Unformed
 
 TICK_MS = 100
+LEVEL_DIRECTIVES = "read-consistency", "write-consistency"
 
 Registered = TypeVar("Registered", bound=PeerProtocol)
 Name = TypeVar("Name")
@@ -100,6 +104,7 @@ class LocalMember:
         self.pressure = self.register(SharedPressure(self))
         self.heartbeats = self.register(Heartbeats(self))
         self.retirement = self.register(Retirement(self))
+        self.register(LogUse(self))
         self.register(Blocking(self.blocked))
         node.user_sharing = self.register(UserSharing(self))
 
@@ -148,10 +153,18 @@ class LocalMember:
     def join(self) -> None:
         self.view = self.node.cluster = LiveView(self.cluster_node, self.router.shared, self.host.peers)
         self.view.tls_ports = self.tls_ports.ports
+        for name in LEVEL_DIRECTIVES:
+            self.view.levels[name] = code_of(self.node.config.get(name), writing=True)
+            self.node.config.subscribe(name, partial(self.use_level, name))
+        self.view.refresh()
         self.router.masters_changed()
         self.node.use_router(self.router, True)
         for protocol in self.protocols:
             protocol.on_joined()
+
+    def use_level(self, directive: str, level: str) -> None:
+        self.view.levels[directive] = code_of(level, writing=True)
+        self.refresh_masters()
 
     def on_change(self, member: int, state: str) -> None:
         for protocol in self.protocols:

@@ -7,7 +7,7 @@ has to stop reading its connections to other nodes, which carry reads, too. It s
 is full, and below the cluster version that has this frame.
 
 A report is repeated while its sender writes, and lapses soon. Nobody slows down for a node whose disk is bad,
-nor for another data centre.
+nor for a distant data centre.
 """
 
 import math
@@ -47,7 +47,8 @@ class SharedPressure(PeerProtocol):
         self.repeat_ms = self.env.monotonic_ms + REPEAT_MS
         roster = self.local.coordinator.roster
         for member in self.local.others():
-            if roster.dcs[member] == roster.dcs[roster.me]:
+            if roster.dcs[member] == roster.dcs[roster.me] or (
+                    roster.orders_centres and not self.env.timers.distance_ms(member)):
                 self.local.relay.send_one(member, PRESSURE_KIND, b"", b"%.3f" % usec_per_kib)
 
     def heard(self, member: int, _key: bytes, body: bytes) -> None:

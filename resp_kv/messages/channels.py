@@ -39,6 +39,7 @@ RETURNS_KIND = 72                # the same: members that have returned lately (
 INTEREST_KIND = 80               # the same: COUNT_KIND from cluster version 4 on (member/interest/counts.py)
 REGISTER_KIND = 81               # the same: what tracking clients have read (member/interest/registry.py)
 REGISTERED_KIND = 82             # its answer
+LOCAL_WRITES_KIND = 90           # to nodes alone: a whole database has local writers (member/log_use.py)
 
 Topic = tuple[str, bytes]        # the kind of a subscription, and its name
 

@@ -1,7 +1,10 @@
 """FLUSHDB and FLUSHALL on a cluster. Each database is flushed by itself, in one of two ways:
 
-    whole, in one data centre, at QUORUM or above   its leader logs the flush (cluster/commits/leader.pyx)
-    otherwise                                       all nodes are swept (cluster/requests/sweeps.pyx)
+    whole, at QUORUM or above   its leader logs the flush (cluster/commits/leader.pyx)
+    otherwise                   all nodes are swept (cluster/requests/sweeps.pyx)
+
+Only a sweep holds the commands of a data centre's own log. So a whole database with local writers is swept,
+too, even if this node hears of them while the flush is being logged.
 """
 
 from collections.abc import Callable
@@ -64,14 +67,25 @@ def flush_databases(router: Any, client: Any, databases: list[int], then: Then) 
 
 
 def flush_database(router: Any, client: Any, db: int, then: Then) -> None:
-    key = key_of_database(router, db)
     job = router.job_of(client, router.node.commands[b"flushdb"], [b"flushdb"])
     job.db, job.is_transaction = db, True      # as for a transaction, fallbacks may not serve it
-    try:
-        if is_flush_logged(router.coordinator.roster, key, job.levels.write):
-            router.run(job, then)
+    run_flush(router, job, then)
+
+
+def run_flush(router: Any, job: Any, then: Then) -> None:
+    def logged(reply: bytes | None, error: Any) -> None:
+        if error is None and roster.has_local_writers(key[DATABASE_AT]):
+            run_flush(router, job, lambda reply, error: then(
+                reply, error and partly_done(error, "older keys were flushed")))
         else:
-            router.coordinator.roster.plan_for(key).need_of(job.levels.write, True)        # raises BadLevel
+            then(reply, error)
+
+    key, roster = key_of_database(router, job.db), router.coordinator.roster
+    try:
+        if is_flush_logged(roster, key, job.levels.write) and not roster.has_local_writers(key[DATABASE_AT]):
+            router.run(job, logged)
+        else:
+            roster.plan_for(key).need_of(job.levels.write, True)        # raises BadLevel
             router.coordinator.sweep(key[DATABASE_AT], ReplySink(then), job.levels.write_timeout_ms,
                                      job.levels.write)
     except StoreError as error:

@@ -12,8 +12,8 @@ Its first step, `kind_of`, needs no job. Plain GETs and SETs stop there and beco
 (dispatch/replicated.pyx), and so does a read that this node answers alone under a lease (atomic/leased.pyx).
 
 In a whole database at a majority level every command is ORDERED, which makes it one Redis. In a spread
-database, at lower levels, across data centres and with chosen fallbacks, plain reads and writes need no
-leader.
+database, at lower or local levels, beside writers at local levels, and with chosen fallbacks, plain reads and
+writes need no leader.
 """
 
 cimport cython
@@ -27,6 +27,7 @@ from cluster.placement.cluster_version import PLAIN_WRITES_IN_LOG
 from cluster.quorum import levels
 
 cdef int QUORUM = levels.QUORUM, LOCAL_QUORUM = levels.LOCAL_QUORUM, SERIAL = levels.SERIAL
+cdef int ALL = levels.ALL, EACH_QUORUM = levels.EACH_QUORUM
 
 
 @cython.final
@@ -65,6 +66,9 @@ cdef Kind kind_of(Roster roster, int database, Access access, int read_level, in
     if access == UPDATES or access == READS_KEYS or read_level == SERIAL or write_level == SERIAL:
         return ORDERED
     if access == OVERWRITES:
+        if write_level == ALL or write_level == EACH_QUORUM:       # the leader reads all local writes first
+            return ORDERED if database >= WHOLE and roster.has_one_leader(
+                database, write_level, write_level, flags) else PLAIN_WRITE
         return ORDERED if roster.has_one_order(database, write_level, write_level, flags) else PLAIN_WRITE
     if access == READS_KEY and roster.has_one_order(database, read_level, write_level, flags):
         return ORDERED

@@ -24,7 +24,7 @@ from functools import partial
 from typing import Any
 
 from cluster.placement.databases import is_whole
-from cluster.placement.keys import unit_of
+from cluster.placement.keys import DATABASE_AT, unit_of
 from cluster.quorum.failure import as_failure
 from resp_kv.commands.connections.transactions import end, in_databases, run_one
 from resp_kv.commands.other_nodes import (
@@ -116,6 +116,8 @@ class SplitTransaction:
         flushes = [step for step in self.steps if step.row.route == Route.FLUSH]
         if flushes and not keys and is_whole(self.router.node.keyspaces[flushes[0].db].database):
             keys = [key_of_database(self.router, flushes[0].db)]
+        if keys and flushes and self.router.coordinator.roster.has_local_writers(keys[0][DATABASE_AT]):
+            return []
         return keys if keys and (not flushes or self.logs_flush(keys[0])) else []
 
     def logs_flush(self, key: bytes) -> bool:

@@ -24,6 +24,7 @@
     register  plain SETs beside logged commands of one key: see failover/register.py
     centres   the same in several data centres: see failover/centres.py
     bystanders   blocked clients get each element once while another node fails (waiting/bystanders.py)
+    local-pushes   clients wait at QUORUM for what others push at LOCAL_QUORUM (waiting/local_pushes.py)
     masters   Sentinels, the slots of a returned node and write pressure, under faults: see masters/
     revoked   users and passwords are revoked under faults, and stay so: see revoked/
     messages  scripts and transactions publish while their leaders fail: see messages/
@@ -89,6 +90,7 @@ from tests.sim.scenario import KINDS_OF, PARTITIONS, draw_options
 from tests.sim.transactions.scenario import transactions
 from tests.sim.upgrade import mixed
 from tests.sim.waiting.bystanders import bystanders
+from tests.sim.waiting.local_pushes import local_pushes
 from tests.sim.waiting.scenario import waiting
 from tests.sim.watches.world import watches
 from tests.sim.whole.scenario import whole, whole_full
@@ -452,6 +454,7 @@ SCENARIOS = {"whole-disk": whole_disk, "bank-disk": bank_disk, "watches": watche
              "rot": partial(rot, begin=begin), "whole-rot": partial(whole_rot, whole=whole),
              "shipped": shipped, "tempest": tempest, "whole-full": whole_full, "bystanders": bystanders}
 SCENARIOS |= {name: partial(listeners, name) for name in ("tracking", "expiry", "subscriptions")}
+SCENARIOS["local-pushes"] = local_pushes
 SCENARIOS["mixed"] = partial(mixed, draw_options)
 SCENARIOS |= {f"mixed-{name}": partial(mixed, SCENARIOS[name])
               for name in ("tempest", "register", "failover", "whole", "transactions", "waiting")}

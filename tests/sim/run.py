@@ -41,6 +41,7 @@ from tests.sim.scenario import draw_options, fast_clock
 from tests.sim.transactions.world import BankWorld
 from tests.sim.upgrade import OLDER_VERSIONS
 from tests.sim.waiting.bystanders import BystanderWorld
+from tests.sim.waiting.local_pushes import LocalPushWorld
 from tests.sim.waiting.world import WaitingWorld
 from tests.sim.watches.world import WatchWorld
 from tests.sim.whole import checker
@@ -53,7 +54,7 @@ WORLDS = {"waiting": WaitingWorld, "transactions": BankWorld, "failover": Failov
           "subscriptions": SubscriptionWorld,
           "whole-rot": WholeWorld, "bystanders": BystanderWorld, "whole-disk": WholeDiskWorld,
           "bank-disk": BankDiskWorld, "watches": WatchWorld, "messages": MessageWorld,
-          "revoked": RevokedWorld}
+          "revoked": RevokedWorld, "local-pushes": LocalPushWorld}
 AROUND_MS = 400
 TASKS_A_PROCESS = 64            # of eight seeds; now and then a crashed node is still not freed
 # Hash trees are megabytes of zeros that a run hardly touches. Left to itself glibc clears them byte by byte.

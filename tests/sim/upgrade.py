@@ -12,7 +12,7 @@ All nodes run today's code. `make test-upgrade` has real nodes of the release be
 from functools import partial
 
 from cluster.members.gossip_format import DOCUMENT, decode_document
-from cluster.placement.cluster_version import NEWEST, OLDEST
+from cluster.placement.cluster_version import NEWEST, OLDEST, ONE_LOG_ACROSS_CENTRES
 from cluster.topology.changes import upgraded
 from tests.sim.clock import stream
 
@@ -67,6 +67,13 @@ class Upgrade:
             self.epoch = document.epoch
             self.due_ms = {machine.number: self.loop.now_ms + self.random.choice(DELAYS_MS)
                            for machine in self.world.machines}
+
+    def has_one_log(self):
+        """Return whether all nodes order a whole database at QUORUM, which data centres wait for."""
+        options = self.world.options
+        return not options.dcs or options.first_version >= ONE_LOG_ACROSS_CENTRES or all(
+            machine.document is not None and machine.document.cluster_version >= ONE_LOG_ACROSS_CENTRES
+            for machine in self.world.in_service)
 
     def delay_ms(self, member, epoch):
         """Return for how long the document of an epoch does not reach a member yet."""

@@ -64,6 +64,7 @@ class Call:
 
     def __init__(self, banks, bank, node):
         self.banks, self.bank, self.node = banks, bank, node
+        self.has_one_order = bank.has_one_order
         self.reader, self.socket, self.has_failed = hiredis.Reader(replyError=ReplyError), None, False
 
     def __enter__(self):

@@ -20,6 +20,7 @@ from resp_kv.cli.running.damage import advice_about_damage
 from resp_kv.cli.running.equivalence import meaning_of_setting
 from resp_kv.cli.running.imports import stopped_imports
 from resp_kv.cli.running.layouts import for_layout
+from resp_kv.cli.running.mixed_use import of_mixed_use
 from resp_kv.cli.running.one_redis import SETTINGS, of_whole_databases, whole_databases
 from resp_kv.cli.running.placement import of_placement
 from resp_kv.cli.running.status import ASK_S, ATTENTION, complaints, look
@@ -71,6 +72,9 @@ def doctor(at, password, as_json):
         recommendations += advised
         weakened, advised = of_whole_databases(sight, nodes)
         findings += weakened
+        recommendations += advised
+        mixed, advised = of_mixed_use(sight, nodes)
+        findings += mixed
         recommendations += advised
     except Failure as failure:
         findings.append(str(failure))

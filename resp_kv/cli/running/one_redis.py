@@ -107,10 +107,10 @@ def of_readers(nodes: Nodes, layout: Layout) -> Iterator[str]:
 
 def of_limits(nodes: Nodes, layout: Layout) -> Iterator[str]:
     """Yield what an operator is unlikely to have chosen by mistake."""
-    if layout.data_centres > 1:
+    if layout.data_centres > 1 and LOCAL_QUORUM in write_levels(nodes):
         yield (f"node-dc names {layout.data_centres} data centres. A whole database with copies in several "
-               "is one Redis only at level SERIAL, since plain GET and SET go around its leader. At "
-               "LOCAL_QUORUM, each data centre works alone, and their writes merge")
+               "is one Redis only while all its writers use QUORUM or above. At LOCAL_QUORUM, each data "
+               "centre works alone, and their writes merge")
     if where := places_by_value(nodes, "appendfsync").get("no"):
         yield (f"appendfsync is no on {where}, so a whole database can lose more than its last second when "
                "most nodes lose power at once")

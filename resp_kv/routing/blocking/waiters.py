@@ -229,8 +229,8 @@ class BlockedClients:
         roster, now_ms = self.coordinator.roster, self.env.monotonic_ms
         if (self.groups or self.origin.waits) and now_ms >= self.probe_ms:
             self.probe(now_ms)
-        membership = roster.plans, roster.favoured, [(roster.is_alive(member), roster.is_responsive(member))
-                                                     for member in range(len(roster.members))]
+        membership = roster.plans, roster.orders_centres, roster.favoured, [
+            (roster.is_alive(member), roster.is_responsive(member)) for member in range(len(roster.members))]
         if self.membership != membership:
             self.membership = membership
             self.renew_soon()
@@ -245,7 +245,19 @@ class BlockedClients:
             self.renewals_due -= 1
             first.renew_ms = now_ms + RENEW_MS
             self.groups.move_to_end(first.number)
-            first.renew()
+            self.send_to_leader(first)
+            if first.number in self.groups:
+                first.renew()
+
+    def send_to_leader(self, group: WaitGroup) -> None:
+        """Move the clients of a group whose database has got one leader since they came: by an upgrade, by
+        the end of fallbacks, or by losing a data centre. Nobody can overtake an XREAD, so that stays."""
+        if not (is_in_whole(group.keys[0]) and self.node.traffic.replicated):
+            return
+        for blocked in list(group.clients):
+            is_idle = not (blocked.is_busy or blocked.is_gone) and self.waiting.answer(blocked.client) is None
+            if is_idle and blocked.command.is_write and not (blocked.denial() or self.origin.adopt(blocked)):
+                return
 
     def probe(self, now_ms: int) -> None:
         self.probe_ms = now_ms + PROBE_MS

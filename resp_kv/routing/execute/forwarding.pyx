@@ -39,7 +39,7 @@ from cluster.atomic.spanning import NOT_TOGETHER
 from cluster.branches import reached
 from cluster.commits.survey import UNDECIDED, Survey
 from cluster.quorum.failure import Cause, Failure, as_failure, refusal, with_remark
-from cluster.quorum.levels import LOCAL, QUORUM, deleting_read_level, overwriting_read_level
+from cluster.quorum.levels import ALL, EACH_QUORUM, LOCAL, QUORUM, deleting_read_level, overwriting_read_level
 from cluster.quorum.outcome import (
     GIVEN_UP, HALTED, MOVED_ON, NO_LEADER, NOT_MERGEABLE, directive_of, of_command, of_level)
 from cluster.standing.handover import DISK_FAILED
@@ -315,6 +315,9 @@ cdef class RoutedJob(Task):
         if levels.read != (QUORUM if self.leader is None else self.leader.level) or (
                 self.leader is None and levels.write != QUORUM):
             levels = self.levels_for_writes()
+        if self.leader is not None and levels.write != self.leader.level and overwrites_all_centres(self):
+            levels = Levels(EACH_QUORUM, levels.write, levels.read_timeout_ms, levels.write_timeout_ms,
+                            levels.flags)
         if self.leader is not None and job.row is not None and job.row.route == WATCH and not job.is_serial():
             levels = Levels(levels.read, self.leader.level, levels.read_timeout_ms, levels.write_timeout_ms,
                             levels.flags)  # it commits only what it has seen
@@ -529,6 +532,17 @@ cdef bint spans_partitions(Roster roster, list stored) except -1:
         if roster.plan_of(<bytes>key) is not plan:
             return True
     return False
+
+
+cdef bint overwrites_all_centres(RoutedJob routed) except -1:
+    """Return whether a logged SET or DEL of a whole database has to be stamped above the local writes of all
+    data centres, which its level meets. A replica that is behind may not be readable for that."""
+    cdef Roster roster = routed.coordinator.roster
+    cdef Job job = routed.job
+    cdef Plan plan = roster.plan_of(<bytes>job.stored[0])
+    return (plan.near != plan.everywhere and roster.orders_centres and database_of(job) >= WHOLE
+            and job.levels.write in (ALL, EACH_QUORUM) and job.levels.read != ALL and job.is_blind()
+            and not roster.demoted[plan.partition])
 
 
 cdef bint may_scan_whole(Job job) except -1:

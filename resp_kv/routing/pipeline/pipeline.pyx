@@ -22,7 +22,7 @@ from cluster.atomic.leased cimport leased_keyspace
 from cluster.bus.results cimport SUCCESS
 from cluster.bus.roster cimport key_of_database
 from cluster.bus.wire cimport STRICT
-from cluster.placement.keys cimport PREFIX_BYTES, SLOTS, encode_key, unit_of
+from cluster.placement.keys cimport DATABASE_AT, PREFIX_BYTES, SLOTS, WHOLE, encode_key, unit_of
 from cluster.quorum.plan cimport Plan
 from cluster.requests.reads cimport lend
 from cluster.requests.request cimport OTHER_TYPE, Request
@@ -367,11 +367,13 @@ cdef class Pipeline:
         self.recent_slots |= <uint64_t>1 << <unsigned char>PyBytes_AS_STRING(stored)[0]
         self.written_slots |= self.recent_slots
         self.written_levels |= <uint64_t>1 << (level & 63)
+        if <unsigned char>PyBytes_AS_STRING(stored)[DATABASE_AT] >= WHOLE:
+            self.coordinator.roster.note_write(PyBytes_AS_STRING(stored), level)
         return 0
 
     def note_flush(self):
         """A flush is a write of all slots, at the connection's level."""
-        self.note_write(b"\0", self.write_level)
+        self.note_write(stored_bytes(0, b"", 0), self.write_level)
         self.written_slots = self.recent_slots = ~<uint64_t>0
         self.has_flushed = True
 

@@ -19,7 +19,7 @@ DECLINED = b"*-1\r\n", b"_\r\n"            # the reply for too many keys (Job.ru
 
 def is_for_leader(coordinator: Any, job: Any, key: bytes) -> bool:
     """Return whether the scan of the whole database with a stored key runs at its leader. It does not at
-    lower levels, across data centres, or while fallbacks stand in for a majority."""
+    lower or local levels, beside local writers, or while fallbacks stand in for a majority."""
     return is_scan_ordered(coordinator.roster, key, job.levels) and not asks_for_many(job)
 
 

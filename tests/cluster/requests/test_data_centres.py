@@ -120,7 +120,7 @@ def test_commands_that_read_and_write_stay_in_their_data_centre_at_local_levels(
     plans = [node.coordinator.roster.plan_for(stored_key(0, b"n")) for node in nodes]
     preferred = [node.coordinator.roster.preferred(plan, LOCAL_QUORUM) for node, plan in zip(nodes, plans)]
     assert preferred == [0, 0, 0, 3, 3]
-    assert {node.coordinator.roster.preferred(plan, QUORUM) for node, plan in zip(nodes, plans)} == {3}
+    assert {node.coordinator.roster.preferred(plan, QUORUM) for node, plan in zip(nodes, plans)} == {0}
 
 
 def test_a_client_in_a_hurry_leaves_no_hints_for_who_is_far(tmp_path):

@@ -32,8 +32,10 @@ class BankWorld(CallWorld):
             fault.kind == "full" for fault in options.schedule)
         self.leaders = Leaders(self)
         self.banks = [Bank(*arguments) for arguments in options.banks]
+        has_local_log = options.dcs and any(
+            (bank.database, bank.level) == (1, "LOCAL_QUORUM") for bank in self.banks)
         for bank in self.banks:
-            bank.has_one_order |= bank.database == 1 and not options.dcs
+            bank.has_one_order |= bank.database == 1 and not has_local_log
         self.keys = [self.key_named(bank.database, bank.key(name), "bag" if name in ("h", "l") else "plain")
                      for bank in self.banks for name in bank.names]
 

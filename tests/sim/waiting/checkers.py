@@ -57,13 +57,15 @@ def check_once(calls):
                                 both[-1].end_us)
 
 
-def check_order(calls):
+def check_order(calls, way_us=0):
+    """`way_us` is how much longer a command or a reply may be on its way between data centres."""
+    margin_us = MARGIN_US + way_us
     pushes = {element: call for call in calls for element in call.given}
-    waits = [call for call in calls if call.may_wait]
+    waits = [call for call in calls if call.may_wait and call.has_one_log]
     for later in [call for call in waits if call.taken]:
         key = pushes[later.taken[0]].keys[0]
         for earlier in waits:
             was_served_after = earlier.taken and pushes[earlier.taken[0]].start_us > later.end_us
-            if key in earlier.keys and earlier.start_us + MARGIN_US < later.start_us and (
-                    was_served_after or earlier.end_us > later.end_us + MARGIN_US):
+            if key in earlier.keys and earlier.start_us + margin_us < later.start_us and (
+                    was_served_after or earlier.end_us > later.end_us + margin_us):
                 raise Violation("a client is overtaken", key, [earlier, later], later.end_us)

@@ -109,7 +109,7 @@ class WaitingWorld(World):
         check_delivered(self.calls, set() if self.options.whole_database else self.holders.excused())
         check_awake(sleepers, fresh)
         if self.is_calm and self.options.whole_database and not self.options.handovers:
-            check_order(self.calls)
+            check_order(self.calls, 1000 * self.options.distance_ms * (1 + self.options.jitter))
 
     def read(self, lines, key):
         call = self.ask(lines[key.mode], key)

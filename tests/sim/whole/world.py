@@ -63,7 +63,8 @@ class WholeWorld(CallWorld):
             options = replace(options, families=options.families + VERSIONED)
         super().__init__(replace(options, canary=""), keep_trace)
         self.canary, self.leaders = CANARIES[options.canary](self), WholeLeaders(self)
-        self.workload = Workload(self.stream("workload"), options, self.draw_deadline)
+        self.workload = Workload(self.stream("workload"), options, self.draw_deadline,
+                                 self.upgrade.has_one_log)
         self.calls, self.failed, self.victims, self.deadlines = [], [], set(), set()
         self.hurried_ms = 0
         self.keys = [self.key_named(DATABASE, "s0", "plain")]
@@ -73,6 +74,18 @@ class WholeWorld(CallWorld):
 
     def watching(self):
         return self.canary.running()
+
+    def levels_at(self, machine):
+        """Return the levels that a new connection may have. Until its node has heard of the upgrade, data
+        centres need SERIAL. The levels that need every data centre are left out where one may fail but no
+        command may."""
+        options, usual = self.options, [None, ("QUORUM", "QUORUM")]
+        if not options.dcs:
+            return usual
+        if not machine.node.coordinator.roster.orders_centres:
+            return [("SERIAL", "SERIAL")]
+        highest = ("ALL", "EACH_QUORUM") if options.layout in ("calm", "three", "five") else ()
+        return 2 * usual + [(level, level) for level in ("SERIAL", *highest)]
 
     def draw_deadline(self):
         """Near deadlines are few, since each is a step that no other operation is independent of."""
@@ -111,7 +124,7 @@ class WholeWorld(CallWorld):
     def audit(self, machine):
         """A node that has just been started may refuse at first."""
         for _ in range(AUDITS_MAX):
-            call, operations = Call(self, machine), self.workload.audit()
+            call, operations = Call(self, machine, self.levels_at(machine)[0]), self.workload.audit()
             for operation in operations:
                 call.add(operation)
             call.send()

@@ -14,7 +14,7 @@ from cluster.placement.keys import DATABASE_AT
 from cluster.quorum.levels import LOCAL_QUORUM, QUORUM, SERIAL
 from resp_kv.routing.blocking.arguments import READING
 from resp_kv.routing.blocking.at_leader.leader_queues import RANK_BITS, LeaderQueues
-from resp_kv.routing.blocking.at_leader.leader_wait import Hint, LeaderWait
+from resp_kv.routing.blocking.at_leader.leader_wait import Hint, LeaderWait, Phase
 from resp_kv.routing.blocking.messages import RENEW_MS, Message, Ticket, packed_numbers
 from resp_kv.routing.blocking.receipts import database_key
 
@@ -50,8 +50,8 @@ class Origin:
     def new_wait(self, client: Any, command: Any, args: list[bytes],
                  stored: list[bytes]) -> LeaderWait | None:
         """Return the wait of a command, or None unless all commands of its keys are in one order."""
-        levels = self.router.job_of(client, command, args).levels
-        if not self.roster.has_one_order(stored[0][DATABASE_AT], levels.read, levels.write, levels.flags) or (
+        levels, database = self.router.job_of(client, command, args).levels, stored[0][DATABASE_AT]
+        if not self.roster.has_one_leader(database, levels.read, levels.write, levels.flags) or (
                 levels.write not in MAJORITY_LEVELS or levels.read not in MAJORITY_LEVELS):
             return None
         ticket = self.pending_pops.own.take_ticket()
@@ -61,6 +61,20 @@ class Origin:
         wait = self.waits[ticket.number] = LeaderWait(self, ticket, client, command, args, stored, levels)
         wait.rank, wait.signature = self.rank, signature_of(client, command, args, levels)
         return wait
+
+    def adopt(self, blocked: Any) -> bool:
+        """Let an idle BlockedClient wait at the leader from now on, at the rank of its arrival. Return False
+        if its levels have no such leader. Its time-out stays with this node."""
+        client = blocked.client
+        wait = self.new_wait(client, blocked.command, blocked.args, blocked.keys)
+        if wait is None:
+            return False
+        waiter = self.node.waiting.waiters[client]
+        self.node.waiting.leave_queues(client, waiter)
+        waiter.blocked, wait.phase = wait, Phase.WAITING
+        wait.rank = (blocked.since_ms << RANK_BITS) + wait.rank % (1 << RANK_BITS)
+        self.retry(wait)
+        return True
 
     def forget(self, wait: LeaderWait) -> None:
         """End a ticket that can never be served any more."""
@@ -156,7 +170,7 @@ class Origin:
         for (leader, database, level, flags), waits in places.items():
             key = database_key(database)
             plan = self.roster.plan_for(key)
-            is_unordered = not self.roster.has_one_order(database, level, level, flags)
+            is_unordered = not self.roster.has_one_leader(database, level, level, flags)
             if not self.node.traffic.replicated or (
                     is_unordered and self.roster.can_meet(plan, level, True, database, flags)):
                 for wait in waits:

@@ -7,7 +7,8 @@ Who showed it is asked for the document: at once, and again while something wait
 that, unless their time is over first. `topology.exchange(member)` is the membership's.
 """
 
-ASK_MS = 100
+from cluster.timing import timers
+
 FRAMES_MAX = 10_000
 BYTES_MAX = 64 << 20
 
@@ -35,7 +36,7 @@ class Behind:
     def ask(self, member):
         """This member has a newer document."""
         self.member = member
-        if self.env.monotonic_ms >= self.asked_ms + ASK_MS:
+        if self.env.monotonic_ms >= self.asked_ms + self.env.timers.of(timers.ASK_DOCUMENT, member):
             self.asked_ms = self.env.monotonic_ms
             self.topology.exchange(member)
 

@@ -21,7 +21,6 @@ cdef int ALL = levels.ALL, QUORUM = levels.QUORUM, SERIAL = levels.SERIAL
 cdef int LOCAL_ONE = levels.LOCAL_ONE, LOCAL_QUORUM = levels.LOCAL_QUORUM
 cdef list KEYS_OF_DATABASES = [stored_key(database, b"") for database in range(256)]
 cdef enum:
-    RETIRING_MS = 3000
     NOTE_AGAIN_MS = 1000
     BUSY_MS = 400              # for which one busy signal holds
 
@@ -79,7 +78,7 @@ cdef class Roster:
 
     def retires(self, int member):
         """It stops in a moment: what begins now is begun elsewhere, while what it runs may end."""
-        self.retires_ms[member] = self.env.monotonic_ms + RETIRING_MS
+        self.retires_ms[member] = self.env.monotonic_ms + self.env.timers.anywhere(timers.RETIRING)
 
     def is_gone(self, int member):
         return bool(self.gone[member])

@@ -29,16 +29,12 @@ from cluster.commits.votes import (
 )
 from cluster.errors import DiskFull, StoreError
 from cluster.quorum import levels, outcome
+from cluster.timing import timers
 
-ASK_AGAIN_MS = 500             # after a request that got no answer
 LOOK_AGAIN_MS = 50             # at most, after a voter said that a lease is in the way
-REDIRECT_MS = 300              # for so long commands go to the leader that was found
-PRECEDENCE_MS = 500            # for so long a new campaign, or a new leader, does not give way
-HEAD_START_MS = 150            # for a candidate's first entry, or two could depose each other for ever
+HIDDEN_MS_MAX = 300            # for so long a voter is believed that follows a hidden leader
 WRONG_CLOCK_MS = 60_000        # entries further in the future were stamped while most clocks were wrong
-ASIDE_MS = 1000                # for so long the next replica leads in place of one with a full disk
 RECOVER_AGAIN_MS = 100
-ESTABLISH_MS = 2000            # of a campaign that no command waits for
 VOTER_IS_FULL = "MISCONF the disk of a replica has no room for the commit log"
 
 
@@ -84,6 +80,7 @@ class Election:
         self.target, self.target_until_ms = -1, 0
         self.hidden_until_ms = 0                               # only other replicas reach the leader
         self.turned_away_ms = 0                                # since when a demoted candidate gets no vote
+        self.head_start_ms = 0                                 # when that of the last vote ends
         self.establish_until_ms = self.recovery_ms = 0
         self.long_vote: tuple[int, Any] | None = None          # the term and link of the last one sent
         self.is_proceeding = self.has_changed = False
@@ -94,6 +91,10 @@ class Election:
     def plan(self) -> Any:
         return self.roster.plans[self.log.partition]
 
+    def length_ms(self, timer: timers.Timer) -> int:
+        """Return the length of a timer at the distance of this log's voters."""
+        return timer.at(self.roster.distance_at(self.plan, self.leader.level))
+
     # -- what is asked of it ------------------------------------------------------------------
 
     def wait(self, waiter: Waiter) -> None:
@@ -102,7 +103,7 @@ class Election:
 
     def establish(self) -> None:
         """Have a term complete an entry, although no command needs one."""
-        self.establish_until_ms = self.env.monotonic_ms + ESTABLISH_MS
+        self.establish_until_ms = self.env.monotonic_ms + self.length_ms(timers.ESTABLISH)
         self.proceed()
 
     def between_entries(self, due_ms: int, callback: Callable[[], None]) -> None:
@@ -115,9 +116,9 @@ class Election:
         self.deferred[candidate], self.leader.is_awaited = answer, True
         self.leader.drain()
 
-    def redirect(self, member: int, for_ms: int = REDIRECT_MS) -> None:
+    def redirect(self, member: int, timer: timers.Timer = timers.REDIRECT) -> None:
         """End the campaign, and send commands to a member for a while."""
-        self.target, self.target_until_ms = member, self.env.monotonic_ms + for_ms
+        self.target, self.target_until_ms = member, self.env.monotonic_ms + self.length_ms(timer)
         self.term = self.establish_until_ms = 0
         self.proceed()
 
@@ -142,7 +143,7 @@ class Election:
         ranked = self.roster.next_in_rank(plan, self.roster.me)
         for member in sorted(ranked, key=full_disks.has_room, reverse=True):
             if member in self.voters_of(plan) and self.roster.is_responsive(member):
-                self.redirect(member, ASIDE_MS)
+                self.redirect(member, timers.ASIDE)
                 self.leader.drain()
                 return int(member)
         return -1
@@ -150,7 +151,7 @@ class Election:
     def is_active(self) -> bool:
         """Return whether this node leads with a majority, or has just begun to campaign or to lead. A new
         leader's commands may still be reading, so it has no lease yet."""
-        is_new = self.env.monotonic_ms < self.began_ms + PRECEDENCE_MS
+        is_new = self.env.monotonic_ms < self.began_ms + self.length_ms(timers.PRECEDENCE)
         role = self.leader.role
         is_trying = role is Role.LEADER or (role is Role.CANDIDATE and self.waiters)
         return bool(self.leader.holds_lease() or (is_new and is_trying))
@@ -302,7 +303,7 @@ class Election:
             for member in voters:
                 if member != self.roster.me and member not in self.ballots and (
                         now_ms >= self.ask_ms.get(member, 0)) and self.ask(member):
-                    self.ask_ms[member] = now_ms + ASK_AGAIN_MS
+                    self.ask_ms[member] = now_ms + self.length_ms(timers.VOTE)
 
     def lacks_voters(self, plan: Any, need: Any) -> bool:
         """Return whether no election can succeed before a replica is back, because others abstain."""
@@ -432,8 +433,8 @@ class Election:
     def meet_lease(self, plan: Any, voter: int, holder: int, left_ms: int) -> None:
         is_hidden = holder in plan.replicas and not (
             self.roster.is_responsive(holder) or self.roster.is_busy_with(holder, plan.partition))
-        if is_hidden and holder != voter and left_ms > HEAD_START_MS:
-            self.hidden_until_ms = self.env.monotonic_ms + min(left_ms, REDIRECT_MS)
+        if is_hidden and holder != voter and left_ms > timers.HEAD_START.near_ms:
+            self.hidden_until_ms = self.env.monotonic_ms + min(left_ms, HIDDEN_MS_MAX)
         if (holder == voter or is_hidden) and plan.replicas.index(voter) < plan.readable:
             self.redirect(voter)
         else:

@@ -30,12 +30,10 @@ from cluster.leases.leases import FENCE_VERDICTS
 from cluster.quorum.levels import ALL
 from cluster.quorum.plan import Plan
 from cluster.requests.request import Sink
+from cluster.timing import timers
 
 COUNTS, UNDECIDED, VETO = map(int, FENCE_VERDICTS)
 NO_PARTITION = -2                                  # of a Plan for one member
-DEPUTY_MS = 150                    # for which a replica leaves the election to each one that ranks before it
-FORGET_MS = 2000                   # after which a wait or a relay is no longer asked about
-RELAY_MS = 400
 
 
 class Fence:
@@ -89,10 +87,11 @@ class Fence:
         """Two candidates at once would withdraw for each other. So a replica waits for those that rank before
         it, in whichever data centre, and leaves a rival's campaign or its own time to end."""
         now_ms, log = self.env.monotonic_ms, election.log
-        due_ms = self.deputy_ms.setdefault(log.group, now_ms + DEPUTY_MS * self.rank_in(plan, election))
+        turn_ms = election.length_ms(timers.DEPUTY)
+        due_ms = self.deputy_ms.setdefault(log.group, now_ms + turn_ms * self.rank_in(plan, election))
         if now_ms < due_ms or election.establish_until_ms:
             return
-        self.deputy_ms[log.group] = now_ms + DEPUTY_MS + self.env.random.randrange(DEPUTY_MS)
+        self.deputy_ms[log.group] = now_ms + turn_ms + self.env.random.randrange(turn_ms)
         has_rival = log.promised != log.accepted and self.env.steady_ms() < log.lease_ms
         if not (has_rival or election.has_target()):
             election.establish()
@@ -120,11 +119,11 @@ class Fence:
             relay = self.relays[key, hlc, term] = Relay(self.env.monotonic_ms)
             dcs, me = self.roster.dcs, self.roster.me
             self.coordinator.write_to(Plan(NO_PARTITION, (member,), (), (dcs[member],), me, dcs[me]),
-                                      [version], RELAY_MS, relay, ALL)
+                                      [version], self.env.timers.of(timers.FENCE_RELAY, member), relay, ALL)
         return relay.is_taken
 
     def forget_old(self) -> None:
-        oldest_ms = self.env.monotonic_ms - FORGET_MS
+        oldest_ms = self.env.monotonic_ms - self.env.timers.anywhere(timers.FENCE_MEMORY)
         self.deputy_ms = {group: at_ms for group, at_ms in self.deputy_ms.items() if at_ms > oldest_ms}
         self.relays = {name: relay for name, relay in self.relays.items() if relay.sent_ms > oldest_ms}
 

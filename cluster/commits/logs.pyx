@@ -38,6 +38,7 @@ from cluster.commits.voter import Voter
 from cluster.commits.votes import Role
 from cluster.errors import StoreError
 from cluster.quorum import levels
+from cluster.timing import timers
 
 cdef int QUORUM = levels.QUORUM, LOCAL_QUORUM = levels.LOCAL_QUORUM
 
@@ -48,7 +49,6 @@ SWEEP_MS = 200
 # notice, and meanwhile each frame takes another slot, and so more of the memtable.
 cdef Py_ssize_t NOTICE_AFTER_BYTES = 1 << 20
 FORGET_SEEN_MS = 5000          # a write that is forgotten too early is merely logged again
-ABANDONED_MS = 1000            # a log that needs a leader and has not changed for so long has none
 
 
 cdef class CommitLogs(FrameHandler):
@@ -240,7 +240,8 @@ cdef class CommitLogs(FrameHandler):
                 del self.watched[group]
                 leader.log.is_watched = False
             elif seen is None or seen[0] != (log.accepted, log.last):
-                due_ms = now_ms + ABANDONED_MS * (1 + self.coordinator.env.random.random()) * log.may_vote
+                wait_ms = leader.election.length_ms(timers.ABANDONED)
+                due_ms = now_ms + wait_ms * (1 + self.coordinator.env.random.random()) * log.may_vote
                 self.watched[group] = (log.accepted, log.last), due_ms
             elif now_ms >= seen[1] and not self.may_be_in_flight(leader.log, now_ms - int(seen[1])):
                 self.watched[group] = None

@@ -28,8 +28,8 @@ from cluster.commits.votes import (
 )
 from cluster.quorum.failure import Cause, refusal
 from cluster.quorum.levels import BadLevel
+from cluster.timing import timers
 
-ANSWER_MS = 300                # after which a replica counts as absent
 STATE = Struct("<QQQQQ???")
 UNDECIDED = refusal("MISCONF the latest writes cannot be confirmed, because too many replicas are down or "
                     "have a full disk. Make room on the nodes that `resp-kv status` names",
@@ -96,7 +96,7 @@ class Survey:
         self.holds, self.then, self.states = holds, then, {me: state_of(election)}
         frame = vote_frame("v", election.log, len(self.roster.plans), term=self.number, since=SURVEY_SINCE)
         self.awaited = {member for member in self.voters if member != me and self.roster.ask(member, frame)}
-        election.env.call_later(ANSWER_MS, partial(self.end, self.number))
+        election.env.call_later(election.length_ms(timers.SURVEY), partial(self.end, self.number))
         election.surveys[self.number] = self
         self.end_if_decided()
 

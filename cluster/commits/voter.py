@@ -11,13 +11,13 @@ absence. It is sent to a current replica. That lasts only a moment, since the ot
 
 from typing import Any
 
-from cluster.commits.election import HEAD_START_MS, LOOK_AGAIN_MS, Election
+from cluster.commits.election import LOOK_AGAIN_MS, Election
 from cluster.commits.invariants import check_vote
 from cluster.commits.survey import STATE, state_of
 from cluster.commits.votes import NO_ROOM, SURVEY_SINCE, Role, Vote, member_in, vote_frame
 from cluster.errors import StoreError
+from cluster.timing import timers
 
-TURN_AWAY_MS, TURN_AWAY_AGAIN_MS = 250, 1000
 LONG_TAIL_BYTES = 4 << 20
 
 
@@ -54,7 +54,7 @@ class Voter:
                 self.election.redirect(self.member)
             self.election.after_resigning(self.member, self.answer)
         elif self.log.leader not in (-1, self.member) and now_ms < self.log.lease_ms:
-            self.send(Vote.LEASED, lease_left_ms=self.log.lease_ms - now_ms,
+            self.send(Vote.LEASED, lease_left_ms=self.lease_left_ms(now_ms),
                       holder=(self.log.leader + 1) * self.roster.is_responsive(self.log.leader))
         elif self.election.is_leader_busy(self.member):
             self.send(Vote.LEASED, lease_left_ms=LOOK_AGAIN_MS, holder=member_in(self.log.promised) + 1)
@@ -65,6 +65,12 @@ class Voter:
         else:
             self.grant(is_preferred)
 
+    def lease_left_ms(self, now_ms: int) -> int:
+        """A candidate takes more than the head start of near nodes for the lease of a working leader."""
+        left_ms: int = self.log.lease_ms - now_ms
+        is_head_start = self.log.lease_ms == self.election.head_start_ms
+        return min(left_ms, timers.HEAD_START.near_ms) if is_head_start else left_ms
+
     def better_than_candidate(self, plan: Any) -> int:
         """Return a current replica that shall lead in place of a demoted candidate, or -1."""
         roster, now_ms = self.roster, self.coordinator.env.monotonic_ms
@@ -73,9 +79,9 @@ class Voter:
         current = [member for member in self.election.voters_of(plan)
                    if member in plan.replicas[:plan.readable] and not roster.is_demoted(plan, member)
                    and roster.is_responsive(member) and self.election.logs.full_disks.has_room(member)]
-        if now_ms >= self.election.turned_away_ms + TURN_AWAY_AGAIN_MS:
+        if now_ms >= self.election.turned_away_ms + self.election.length_ms(timers.TURN_AWAY_AGAIN):
             self.election.turned_away_ms = now_ms
-        if not current or now_ms >= self.election.turned_away_ms + TURN_AWAY_MS:
+        if not current or now_ms >= self.election.turned_away_ms + self.election.length_ms(timers.TURN_AWAY):
             return -1
         return int(roster.me if roster.me in current else current[0])
 
@@ -90,7 +96,9 @@ class Voter:
             self.send(Vote.GRANTED if self.log.may_vote else Vote.ABSTAINED, tail,
                       known_term=self.log.accepted, last_index=self.log.last, flags=NO_ROOM * self.is_full())
         self.log.leader = self.member
-        self.log.lease_ms = max(self.log.lease_ms, self.coordinator.env.steady_ms() + HEAD_START_MS)
+        now_ms = self.coordinator.env.steady_ms()
+        self.election.head_start_ms = now_ms + self.election.length_ms(timers.HEAD_START)
+        self.log.lease_ms = max(self.log.lease_ms, self.election.head_start_ms)
         self.election.logs.tell_deposed(self.log, self.member)
         if is_preferred and self.leader.role is Role.CANDIDATE:
             self.election.redirect(self.member)

@@ -94,6 +94,7 @@ class Detector:
         self.checked_at = self.contact_at = now
         self.lagging_until = now
         self.lonely = False
+        self.answer_ms = 0                  # that an answer may take to travel
 
     # What happens
 
@@ -262,8 +263,8 @@ class Detector:
         if member == self.me:
             return
         asked_at = self.asked_at[member]
-        if not self.silent[member] and asked_at is not None and now - asked_at >= self.limits.period \
-                and now - self.heard_at[member] > self.patience(member):
+        is_overdue = asked_at is not None and now - asked_at >= max(self.limits.period, self.answer_ms)
+        if not self.silent[member] and is_overdue and now - self.heard_at[member] > self.patience(member):
             self.silent[member] = True
             self.settle(member)
         if self.silent[member] and not self.published[member]:

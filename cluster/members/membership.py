@@ -53,6 +53,7 @@ from cluster.members.gossip_format import (
 from cluster.placement.claim import claim
 from cluster.placement.document import DocumentError, check_member
 from cluster.placement.steps import check_follows
+from cluster.timing import timers
 from cluster.timing.stopwatch import Stopwatch
 
 TICKS_PER_PERIOD = 4
@@ -121,6 +122,7 @@ class MemberView(NamedTuple):
     suspected_by: tuple  # node ids
     epoch: int
     max_hlc: int
+    round_trip_ms: int | None
 
 
 class Membership:
@@ -314,6 +316,7 @@ class Membership:
                       self.table.opening(ROUND, self.header(), self.env.random))
 
     def look_around(self, now):
+        self.detector.answer_ms = self.env.timers.anywhere(timers.GOSSIP_ANSWER)
         self.detector.check(now, self.tick_ms)
         if self.table.publish(self.me, self.detector.suspects()):
             self.urgent = True
@@ -578,4 +581,5 @@ class Membership:
             place=row.place, state=detector.states[member], generation=row.generation,
             heartbeat=row.heartbeat, age_ms=0 if mine else int(now - detector.heard_at[member]),
             suspected_by=tuple(self.table.node_ids[who] for who in detector.reporters(member)),
-            epoch=row.epoch, max_hlc=self.env.clock.last if mine else row.max_hlc)
+            epoch=row.epoch, max_hlc=self.env.clock.last if mine else row.max_hlc,
+            round_trip_ms=self.env.round_trips.measured_ms(member))

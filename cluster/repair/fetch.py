@@ -20,12 +20,11 @@ from cluster.items.replica import merge_items
 from cluster.repair.absorption import Absorption, burials
 from cluster.repair.format import ENDLESS, FETCH, REFILLING, STOPPED, decode_stopped, encode_fetch
 from cluster.repair.merkle import Gather
+from cluster.timing import timers
 from cluster.versions.parcels import packed, unpacked
 
 PARCEL_BYTES = 128 << 10
 DAMAGED = " is damaged at byte "    # in the refusal of a replica, also of earlier releases
-PATIENCE_MS = 200                  # a question or its answer is lost when a link breaks
-STRAGGLER_MS = 300                 # for which the last replicas are waited for when the others suffice
 LOOK_MS = 50
 
 
@@ -114,7 +113,7 @@ class Fetch:
         self.wake: Callable[[], object] = lambda: None
         self.on_silence: Callable[[int], object] = lambda silent_ms: None
         self.heard_ms: int = self.roster.running_ms()
-        self.patience_ms = PATIENCE_MS
+        self.patience_ms = timers.FETCH_AGAIN.at(self.roster.distance_of(plan, wanted))
         self.has_timed_out = False
         self.has_met_full_disk = False                 # this node had no room for some of the records
         self.has_met_damage = False                    # at a replica, which may soon have mended it
@@ -154,7 +153,8 @@ class Fetch:
         """As for a request, the time-out begins again while a replica is busy, unless it is a short one.
         Mending may be able to do without that replica."""
         if self.suffices(self.answered):
-            return self.silent_ms() > STRAGGLER_MS
+            return self.silent_ms() > timers.FETCH_STRAGGLER.at(
+                self.roster.distance_of(self.plan, self.pending))
         is_short = self.repairer.coordinator.defaults.is_short(self.timeout_ms)
         if self.roster.is_patient(self.plan) and not is_short and not self.mends:
             self.heard_ms = self.roster.running_ms()

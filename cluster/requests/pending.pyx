@@ -25,8 +25,8 @@ from cluster.quorum.failure import as_failure, of_stored_write
 from cluster.timing import timers
 
 LATE_AT_ONCE = 100
-MEET_MS, LOOK_AGAIN_MS = 1000, 5
-VERDICT_MS_MIN, VERDICT_MS_MAX = 30, 100       # see `awaits_verdict`
+LOOK_AGAIN_MS = 5
+VERDICT_SHARE_MS_MAX = 70      # of a quarter of the time-out, see `awaits_verdict`
 
 cdef double HEDGE_MS_MIN = timers.HEDGE.near_ms
 cdef double HEDGE_MS_MAX = 1000.0
@@ -265,7 +265,7 @@ cdef class Requests:
     cdef bint waits_for_company(self, Request request) except -1:
         """Too few replicas are there. If that is because this node has not met some of them yet, which takes
         a moment after a start or a join, the request begins again in a few milliseconds."""
-        if (self.env.monotonic_ms >= request.began_ms + MEET_MS
+        if (self.env.monotonic_ms >= request.began_ms + self.env.timers.among(timers.MEET, request.plan.replicas)
                 or not request.tally.need.possible(0, self.roster.expected(request.plan))):
             return False
         self.env.call_later(LOOK_AGAIN_MS, partial(self.look_again, request))
@@ -409,8 +409,9 @@ cdef class Requests:
         """Return whether a request that another node coordinates gets a moment longer. That node has the same
         time-out, and only it can say which replicas were silent."""
         cdef uint32_t timeout_ms = request.timeout_ms
-        cdef uint64_t end_ms = request.began_ms + timeout_ms + min(VERDICT_MS_MIN + timeout_ms // 4,
-                                                                   VERDICT_MS_MAX)
+        cdef uint64_t end_ms = request.began_ms + timeout_ms + min(timeout_ms // 4, VERDICT_SHARE_MS_MAX)
+        end_ms += timers.VERDICT.near_ms if self.defaults.is_short(timeout_ms) else (
+            self.env.timers.of(timers.VERDICT, request.target))
         if request.target < 0 or self.env.monotonic_ms >= end_ms or not self.roster.is_responsive(
                 request.target):
             return False

@@ -10,8 +10,8 @@ cannot tell the two cases apart. So the node first reads the key at the write's 
                       stamped again
 
 A write in doubt also succeeds with a later write of its key from this node, which replaces it anyway. If the
-coordinator is lost or silent, and COORDINATOR_MS have passed, the commit log decides (logged_writes.pyx).
-Where that cannot take the write, and no later one follows within DOUBT_MS, the outcome is unknown.
+coordinator is lost or silent, and its timer is over, the commit log decides (logged_writes.pyx).
+Where that cannot take the write, and no later one follows in time, the outcome is unknown.
 
 A write that nobody has stored, and that was overtaken again and again (overtaking.pyx), is stamped after the
 read. It goes on from here, or in the log if the key was written there. Over the work of commands without a
@@ -35,9 +35,9 @@ from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 from cluster.branches import reached
 from cluster.quorum import levels, outcome
+from cluster.timing import timers
 
-DOUBT_MS = 600                 # later writes may wait for the lease of the lost coordinator
-COORDINATOR_MS, LOOK_MS = 400, 20
+LOOK_MS = 20
 
 
 cdef class HedgedWrites(BlindWrites):
@@ -189,7 +189,7 @@ cdef class Probe(Sink):
         self.course.doubted.setdefault(request.key, []).append(self)
         if self.has_met_newer:
             self.course.env.call_later(LOOK_MS, self.look_at_coordinator)
-        return self.await_end() if self.is_orphan else 0
+        return self.await_end(request) if self.is_orphan else 0
 
     def look_at_coordinator(self):
         """Ask the log once the coordinator is lost, or is frozen, busy or cut off. Its lease holds up the log
@@ -198,9 +198,10 @@ cdef class Probe(Sink):
         if request is None:
             return
         cdef uint64_t since_ms = request.began_ms
+        cdef uint64_t wait_ms = self.length_ms(timers.COORDINATOR, request)
         if not self.is_orphan:             # one that has answered something else meanwhile gets more time
-            since_ms = self.course.roster.silence.since_ms[request.target] or since_ms + COORDINATOR_MS
-        if self.course.env.monotonic_ms < since_ms + COORDINATOR_MS or not self.ask_log(request):
+            since_ms = self.course.roster.silence.since_ms[request.target] or since_ms + wait_ms
+        if self.course.env.monotonic_ms < since_ms + wait_ms or not self.ask_log(request):
             self.course.env.call_later(LOOK_MS, self.look_at_coordinator)
 
     cdef bint ask_log(self, Write request) except -1:
@@ -219,14 +220,17 @@ cdef class Probe(Sink):
 
     cdef int lose_coordinator(self, Write request) except -1:
         was_orphan, self.is_orphan = self.is_orphan, True
-        return self.await_end() if request.state == IN_DOUBT and not was_orphan else 0
+        return self.await_end(request) if request.state == IN_DOUBT and not was_orphan else 0
 
-    cdef int await_end(self) except -1:
+    cdef int await_end(self, Write request) except -1:
         if self.has_met_newer:
-            self.course.env.call_later(DOUBT_MS, self.give_up)
+            self.course.env.call_later(self.length_ms(timers.DOUBT, request), self.give_up)
         else:
             self.give_up()
         return 0
+
+    def length_ms(self, timer, Write request):
+        return timer.at(self.course.roster.distance_at(request.plan, request.level))
 
     def give_up(self):
         cdef Write request = self.write()

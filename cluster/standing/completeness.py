@@ -29,6 +29,7 @@ from cluster.repair.format import BadRepair
 from cluster.standing.format import numbers_in, set_of
 from cluster.standing.holdings import Holdings
 from cluster.standing.inquiry import Inquiries, Inquiry
+from cluster.timing import timers
 
 KEY = b"\x40\x10"
 FIRST_EPOCH = 1
@@ -36,7 +37,6 @@ RECENT_MS = 60_000             # a fetch of more is left to another replica, or 
 FETCHES_MAX = 16               # at the same time
 TRIES_MAX = 3                  # of a scan whose fetch fails
 MENDING_MS = 200
-SILENCE_MS = 800               # of a fetch, after which its sources are asked whether they can still be read
 
 
 class Witnesses(NamedTuple):
@@ -261,7 +261,7 @@ class CatchUp:
         self.env.call_later(0, self.go_on)
 
     def note_silence(self, silent_ms: int) -> None:
-        if silent_ms >= SILENCE_MS and not self.is_checking_sources:
+        if silent_ms >= self.env.timers.anywhere(timers.FETCH_SILENCE) and not self.is_checking_sources:
             self.is_checking_sources = True
             self.completeness.inquiries.ask(self.partitions, self.check_sources, self.completeness.holdings)
 

@@ -7,10 +7,10 @@ never finish. So the commands that have proposed nothing are refused, and run ag
 from typing import Any
 
 from cluster.atomic.logged import LoggedExecution
-from cluster.commits.election import ASIDE_MS
 from cluster.commits.votes import Role
 from cluster.quorum.failure import Cause, Failure, refusal
 from cluster.standing.disk import DiskJudge, Operation
+from cluster.timing import timers
 
 DISK_FAILED = refusal("CLUSTERDOWN the disk of this key's coordinator has failed", Cause.TRY_AGAIN)
 
@@ -69,5 +69,5 @@ class Handover:
             if leader.role is Role.LEADER or leader.election.waiters:
                 successor = self.successor(leader.election.plan, leader.level)
                 if successor >= 0:
-                    leader.election.redirect(successor, ASIDE_MS)
+                    leader.election.redirect(successor, timers.ASIDE)
                     leader.drain()

@@ -12,10 +12,9 @@ from typing import Any
 from cluster.quorum.levels import LOCAL
 from cluster.standing.format import Answer, Kind, decoded_answer, send, set_of
 from cluster.standing.holdings import Holdings
+from cluster.timing import timers
 
 LOOK_MS = 50
-PATIENCE_MS, FAR_PATIENCE_MS = 250, 1000       # with the last members, when a majority has answered
-MEET_MS = 1500                                 # for connections to come up, when a majority is not there
 HOLD_MS_MAX = 1000                             # of one pause while an answer waits for writes to end
 GENERATIONS, COUNT_BITS = 0xFFFFFF, 40
 
@@ -51,7 +50,7 @@ class Inquiries:
 
     def expect_members(self) -> None:
         """This node has just started, or lost a connection."""
-        self.meet_until_ms = self.env.monotonic_ms + MEET_MS
+        self.meet_until_ms = self.env.monotonic_ms + self.env.timers.anywhere(timers.INQUIRY_MEET)
 
     # -- asking -------------------------------------------------------------------------------
 
@@ -175,4 +174,4 @@ class Inquiry:
         return True
 
     def patience_ms(self, member: int) -> int:
-        return PATIENCE_MS if self.roster.dcs[member] == self.roster.dcs[self.roster.me] else FAR_PATIENCE_MS
+        return int(self.env.timers.of(timers.INQUIRY, member))

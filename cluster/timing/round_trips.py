@@ -60,15 +60,17 @@ class RoundTrips:
             return self.nearest_ms.get(dc, 0)
         return max((ms for other, ms in self.nearest_ms.items() if other != here), default=GUESS_MS)
 
-    def note(self, member: int, sample_ms: float) -> None:
-        """Take the time between a question and its answer, which the member gives at once."""
+    def note(self, member: int, sample_ms: float, has_worked: bool = False) -> None:
+        """Take the time between a question and its answer, which the member gives at once. If it is known
+        to have worked hard meanwhile, that explains any delay within this node's data centre."""
         if member == self.me or member not in self.dcs or not 0 <= sample_ms <= ROUND_TRIP_MS_MAX:
             return
         if member not in self.routes:
             self.routes[member] = Route()
         route = self.routes[member]
         has_changed = route.take(int(sample_ms))
-        if sample_ms > LONGER * route.least_ms + NOISE_MS:
+        is_load = has_worked and self.dcs[member] == self.dcs[self.me]
+        if sample_ms > LONGER * route.least_ms + NOISE_MS and not is_load:
             has_changed |= self.note_longer(member, int(sample_ms))
         else:
             route.rise = None

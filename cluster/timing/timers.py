@@ -59,6 +59,12 @@ class Timers:
 
 SILENT = Timer(200, 1)                 # a member that owes an answer for so long is asked last
 UNRESPONSIVE = Timer(400, 2)           # and then its commands go to the next replica
+GOSSIP_ANSWER = Timer(0, 1)            # before the detector misses an answer, if a period is shorter
+SENTINEL_SILENCE = Timer(1250, 0.5)    # two heartbeats are missing, and the third is nearly due
+SENTINEL_DEMOTED = Timer(900, 3)       # a lost connection demotes a master until it has reported
+SLOW = Timer(30, 0.4)                  # by which the pings of a slow member are late on average
+PING_OVERDUE = Timer(1000, 1)          # an open ping counts with its wait so far
+PING_LOST = Timer(3000, 1)             # it is sent again
 
 # -- requests ---------------------------------------------------------------------------------
 
@@ -67,6 +73,11 @@ CENTRE_RELAY = Timer(100, 1)           # for a relayed frame or its relay, befor
 LEADER_HEARS = Timer(200, 1)           # for a leader to answer a plain write, before the replicas judge it
 SWEEP_ANSWER = Timer(50, 1)            # for the last members, before a flush waits out their leases
 SWEEP_HOLD = Timer(500, 2)             # commands wait for the end of a flush, whose node may be lost
+MEET = Timer(1000, 4)                  # for the connections to replicas that were never met
+VERDICT = Timer(30, 1)                 # beyond a time-out, for its coordinator to say who was silent
+COORDINATOR = Timer(400, 2)            # for the coordinator of a write in doubt, before the log decides
+DOUBT = Timer(600, 3)                  # for a later write, which may wait for the lost coordinator's lease
+ASK_DOCUMENT = Timer(100, 1)           # between two requests for a newer document
 
 # -- leases -----------------------------------------------------------------------------------
 
@@ -75,6 +86,20 @@ GAPS_AGAIN = Timer(1000, 2)            # for the replicas to end their writes, a
 HANDOVER = Timer(600, 2)               # for a read lease to end, and the next holder to get it
 
 # -- the commit log ---------------------------------------------------------------------------
+
+VOTE = Timer(500, 1)                   # before a voter is asked again
+HEAD_START = Timer(150, 1.5)           # for a winner's first entry, or two could depose each other for ever
+PRECEDENCE = Timer(500, 3)             # for so long a new campaign, or a new leader, does not give way
+REDIRECT = Timer(300, 2)               # for so long commands go to the leader that was found
+ASIDE = Timer(1000, 3)                 # for so long the next replica leads in place of one with a bad disk
+ESTABLISH = Timer(2000, 4)             # of a campaign that no command waits for
+TURN_AWAY = Timer(250, 1)              # for so long a demoted candidate gets no vote
+TURN_AWAY_AGAIN = Timer(1000, 4)       # before that begins again
+DEPUTY = Timer(150, 1)                 # a replica leaves the election to each one that ranks before it
+FENCE_RELAY = Timer(400, 1)            # for a leader to take a plain write from a replica
+FENCE_MEMORY = Timer(2000, 4)          # after which the fence is no longer asked about a write
+ABANDONED = Timer(1000, 3)             # a log that needs a leader and has not changed for so long has none
+SURVEY = Timer(300, 1)                 # after which a replica counts as absent
 
 # -- membership and topology ------------------------------------------------------------------
 
@@ -85,13 +110,40 @@ UNFINISHED_BALLOT = Timer(1000, 2)     # until a voter completes what it has acc
 TOPOLOGY_CHANGE = Timer(15_000, 20)    # until a change is given up
 BETWEEN_DOCUMENTS = Timer(0, 1)        # in which others can begin a ballot before the next steps of moves
 GATHERED_STEPS = Timer(3000, 6)        # beyond its pauses, until a node proposes its steps itself
+RETIRE = Timer(200, 1)                 # a node that stops waits for the others to hear of it
+RETIRE_AT_MOST = Timer(1000, 4)        # and for its commands to end
+RETIRING = Timer(3000, 4)              # the others begin nothing there
+RETURN_ECHO = Timer(100, 1)            # an end of a return that is only so much later is this node's own
 
 # -- repair and standing ----------------------------------------------------------------------
 
 HINTS = Timer(5000, 5)                 # for a batch of hints to be stored
 HINTS_QUICK = Timer(10, 0.33)          # one that is slower than the quickest by more shows a busy target
+FETCH_AGAIN = Timer(200, 1)            # a question or its answer is lost when a link breaks
+FETCH_STRAGGLER = Timer(300, 1)        # for the last replicas, when the others suffice
+FETCH_SILENCE = Timer(800, 2)          # before its sources are asked whether they can still be read
+INQUIRY = Timer(250, 2)                # for the last members, when a majority has answered
+INQUIRY_MEET = Timer(1500, 4)          # for connections to come up, when a majority is not there
 
 # -- commands ---------------------------------------------------------------------------------
+
+PEER_CALL = Timer(1000, 1)             # for the answers to a call of other nodes
+USERS_ASK = Timer(1000, 1)             # before a member is asked for the users again
+USERS_LATE = Timer(1000, 0.5)          # a change that took longer to arrive counts as missed
+USERS_CATCH_UP = Timer(5000, 5)        # for so long a node that starts holds its clients back
+SCAN_MEET = Timer(100, 0.5)            # between the attempts of a node that has yet to reach the others
+MAP_REPORT = Timer(100, 1)             # by which a reading may be older than another node's report says
+FAULT_MARGIN = Timer(1000, 4)          # for an election, beside the time-outs of a read and a write
+NOTIFIED = Timer(200, 4)               # for a notified group to pop, before the next one is notified
+NOTIFICATION = Timer(1000, 3)          # a shorter wait must not depend on one to find its element
+LEADER_SWEEP = Timer(500, 2)           # nor on a sweep of the leader
+WAIT_ENDED = Timer(100, 2)             # for the leader's word that a wait has ended
+POP_STORE = Timer(100, 2)              # in which a pop's reply and its confirmation arrive
+POP_ASK = Timer(1000, 3)               # the end of nearly every pop has come by then
+POP_ASK_WITNESSES = Timer(250, 1)      # between two questions about a pop whose origin is lost
+POP_CONNECT = Timer(3000, 4)           # in which a node that has just started meets the others
+POP_RETURN = Timer(2000, 2)            # in which a replica that was away hears of an undone pop
+UNDO_TURN = Timer(1000, 4)             # a replica leaves an undo to each one before it
 
 # -- messages ---------------------------------------------------------------------------------
 

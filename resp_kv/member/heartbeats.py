@@ -16,6 +16,7 @@ from cluster.placement.cluster_version import READ_PORT
 from cluster.placement.document import Document
 from cluster.placement.keys import stored_key
 from cluster.quorum import levels
+from cluster.timing import timers
 from resp_kv.config.sentinel import databases_by_name
 from resp_kv.member.protocol import FrameHandler, Header, PeerProtocol
 from resp_kv.node.consistency import has_own_levels
@@ -24,7 +25,6 @@ from resp_kv.sentinel.status import READ_PORT_MARK, Status, decoded, read_port_i
 
 log = logging.getLogger("resp_kv.sentinel")
 
-SILENCE_MS_MIN = 1250                  # two heartbeats are missing, and the third is nearly due
 SHED_MS = 3000                         # after the quorum was lost
 NO_MAJORITY_LEVELS = (1, levels.LOCAL_ONE, levels.ANY)
 
@@ -130,7 +130,11 @@ class Heartbeats(PeerProtocol):
     @property
     def silence_ms(self) -> int:
         """Commands stay with a silent leader for half of the write time-out, so its clients may as well."""
-        return int(max(SILENCE_MS_MIN, self.config.get("write-request-timeout") // 2))
+        return int(max(self.length_ms(timers.SENTINEL_SILENCE),
+                       self.config.get("write-request-timeout") // 2))
+
+    def length_ms(self, timer: timers.Timer) -> int:
+        return int(self.local.env.timers.among(timer, filter(self.counts, self.local.env.timers.distances)))
 
     def others(self) -> Sequence[int]:
         return list(self.local.others())

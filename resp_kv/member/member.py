@@ -86,7 +86,7 @@ class LocalMember:
     def build_protocols(self) -> None:
         node, coordinator = self.node, self.coordinator
         relay = self.relay = node.relay = Relay(self)
-        self.calls = node.peer_calls = PeerCalls(node, relay, coordinator.roster.is_alive)
+        self.calls = node.peer_calls = PeerCalls(node, relay, coordinator.roster.is_alive, self.env.timers)
         self.register(relay)
         self.register(relay.outbox)
         self.register(relay.counts)

@@ -9,7 +9,7 @@ call; number 0 wants no answer. The body of a call is one RESP command, that of 
 
 Other protocols register calls of their own (protocol.py). Any other call is answered with an error.
 
-The caller waits for TIMEOUT_MS. A member that has let that pass is still called, but not waited for until it
+The caller waits for a time-out. A member that has let that pass is still called, but not waited for until it
 answers again, so a frozen node delays commands once.
 """
 
@@ -19,6 +19,7 @@ from functools import partial
 from typing import Any
 
 from cluster.bus.wire import BadFrame
+from cluster.timing import timers
 from resp_kv.commands.other_nodes import is_shared
 from resp_kv.commands.portions import UNTIL_WOKEN
 from resp_kv.commands.table import row_of
@@ -27,7 +28,6 @@ from resp_kv.member.protocol import CallHandler, MessageHandler, PeerProtocol
 from resp_kv.messages.channels import CALL_KIND
 from resp_kv.resp.encoding import decoded_commands, encoded_commands, encoded_reply, is_reply
 
-TIMEOUT_MS = 1000
 CLIENT_COMMANDS = frozenset(f"client|{name}" for name in ("list", "kill", "pause", "unpause", "unblock"))
 CLIENT_IDS_A_MEMBER = 10**12
 
@@ -56,8 +56,10 @@ class PeerClient:
 class PeerCalls(PeerProtocol):
     """`is_alive(member)` says whether a member is worth waiting for."""
 
-    def __init__(self, node: Any, relay: Any, is_alive: Callable[[int], bool]) -> None:
+    def __init__(self, node: Any, relay: Any, is_alive: Callable[[int], bool],
+                 lengths: timers.Timers) -> None:
         self.node, self.relay, self.is_alive = node, relay, is_alive
+        self.lengths = lengths
         self.handlers: dict[bytes, CallHandler] = {}
         self.pending: dict[int, Call] = {}
         self.number = node.now_ms << 16          # answers to the last run's calls may still arrive
@@ -73,13 +75,17 @@ class PeerCalls(PeerProtocol):
 
     # -- the caller ---------------------------------------------------------------------------
 
+    @property
+    def timeout_ms(self) -> int:
+        return self.lengths.anywhere(timers.PEER_CALL)
+
     def call(self, client: Any, args: list[bytes], members: Iterable[int] | None = None,
-             timeout_ms: int = TIMEOUT_MS) -> Generator[int, None, Replies]:
+             timeout_ms: int = 0) -> Generator[int, None, Replies]:
         """Call the members, or all others, and pause the client's command until they have answered. Inside a
         transaction nothing can pause, so no reply is returned."""
         call = Call(partial(self.node.traffic.woken.append, client))
         self.send(call, args, self.relay.others if members is None else members,
-                  max(timeout_ms, TIMEOUT_MS) if client.may_wait else 0)
+                  max(timeout_ms, self.timeout_ms) if client.may_wait else 0)
         while call.awaited:
             yield UNTIL_WOKEN
         return call.replies
@@ -113,7 +119,7 @@ class PeerCalls(PeerProtocol):
         barriers, self.barriers = self.barriers, []
         self.relay.counts.tell_changes()
         call = Call(partial(release, barriers), is_barrier=True)
-        self.send(call, [b"PING"], self.relay.others, TIMEOUT_MS)
+        self.send(call, [b"PING"], self.relay.others, self.timeout_ms)
         if not call.awaited:
             call.then()
 
@@ -123,8 +129,8 @@ class PeerCalls(PeerProtocol):
             return 0
         for call in self.pending.values():
             if member in call.awaited:
-                return int(min(max(call.end_ms - self.node.monotonic_ms, 0), TIMEOUT_MS))
-        return TIMEOUT_MS
+                return int(min(max(call.end_ms - self.node.monotonic_ms, 0), timers.PEER_CALL.near_ms))
+        return timers.PEER_CALL.near_ms
 
     def when_handled(self, members: Iterable[int], timeout_ms: int, then: Callable[[], None]) -> None:
         """Call `then` when the members have handled what this node has sent them, or after a time-out."""

@@ -30,6 +30,7 @@ from cluster.members.detector import DOWN, UNREACHABLE, UP
 from cluster.node import ClusterNode
 from cluster.placement.cluster_version import WAITING_RETURNS
 from cluster.placement.document import Document
+from cluster.timing import timers
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
 from resp_kv.messages.channels import RETURNS_KIND
 
@@ -37,7 +38,6 @@ BACKOFF_MS_MAX = 30_000
 CONNECT_MS = 2000              # for a client's last attempt to succeed
 NOTICE_MS = 7000
 RETURN_MS_MAX = BACKOFF_MS_MAX + CONNECT_MS + NOTICE_MS
-TRANSIT_MS = 100               # an end that is only so much later is this node's own, told back to it
 ENTRY = struct.Struct("<HI")
 
 
@@ -97,7 +97,7 @@ class Returns(PeerProtocol):
 
     def postpone(self, absence: Absence, left_ms: float) -> None:
         end_ms = self.env.monotonic_ms + left_ms
-        if end_ms > absence.end_ms + TRANSIT_MS:
+        if end_ms > absence.end_ms + self.env.timers.anywhere(timers.RETURN_ECHO):
             absence.end_ms = end_ms
             for at_ms in end_ms - NOTICE_MS, end_ms:
                 self.env.call_later(max(0, at_ms - self.env.monotonic_ms), partial(self.update_at, at_ms))

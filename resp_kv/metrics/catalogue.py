@@ -107,6 +107,7 @@ GROUPS = {
         gauge("member_reachable", "1 while this node can send requests to the member.", "address", "dc"),
         gauge("member_disk_hangs", "1 while a member hangs in a call to its disk, and so cannot be scraped.",
               "address"),
+        gauge("peer_round_trip_seconds", "The round trip to a member.", "address"),
         counter("peer_sent_bytes", "Bytes sent to a member.", "address"),
         counter("peer_received_bytes", "Bytes received from a member.", "address"),
         gauge("clock_correction_seconds", "By how much the system clock differs from that of most nodes."),

@@ -219,6 +219,10 @@ def cluster(view):
 
 def peers(node):
     lines = node.cluster.lines()
+    measured_ms = node.cluster.coordinator.env.round_trips.measured_ms
+    yield labelled("peer_round_trip_seconds", {
+        (address_of(line),): ms / 1000 for member, line in enumerate(lines)
+        if not line.is_myself and (ms := measured_ms(member)) is not None})
     for counts, name in zip(node.host.peer_bytes(), ("peer_sent_bytes", "peer_received_bytes")):
         yield labelled(name, {(address_of(line),): counts[member] for member, line in enumerate(lines)
                               if member in counts and line.state != GONE})

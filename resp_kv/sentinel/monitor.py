@@ -13,7 +13,7 @@ a monitored database send every member a heartbeat (status.py), and each decides
                 the master with the next epoch: at once if the master is not available, and otherwise when it
                 has been eligible for SETTLE_MS and has all data, since each switch breaks clients' pools
     demoted     a replica that is behind or slow (cluster/standing) is available only if no other is. The
-                master is replaced when it has been demoted for DEMOTED_MS
+                master is replaced when it has been demoted for a while
 
 A replica that signals that it is busy counts as heard, since it sends no heartbeat during a long command.
 
@@ -27,11 +27,11 @@ no member has one, nothing is sent after the greeting.
 from collections.abc import Sequence
 from typing import NamedTuple, Protocol
 
+from cluster.timing import timers
 from resp_kv.sentinel.status import READ_PORT_MARK, Claim, Report, Status
 
 HEARTBEAT_MS = 500
 SETTLE_MS = 15_000
-DEMOTED_MS = 900                       # a lost connection demotes a member for a round trip
 STEP_MS_MAX = HEARTBEAT_MS + 100       # more time between two updates means that this node stood still
 BUSY_STEP_MS = 100                     # what a long command of this node counts as
 
@@ -59,6 +59,9 @@ class Cluster(Protocol):
     @property
     def silence_ms(self) -> int:
         """How long a replica may send no heartbeat before it counts as failed."""
+
+    def length_ms(self, timer: timers.Timer) -> int:
+        """Return the length of a timer at the distance of the members that count for a write."""
 
     def others(self) -> Sequence[int]: ...
 
@@ -90,9 +93,9 @@ class Group:
             self.quorum_lost_ms = now_ms
         self.quorum, self.has_quorum = quorum, count >= quorum
 
-    def is_passed_over(self, member: int, now_ms: int) -> bool:
+    def is_passed_over(self, member: int, now_ms: int, grace_ms: int) -> bool:
         is_master = self.claim is not None and self.claim.master == member
-        return member in self.demoted_ms and now_ms >= self.demoted_ms[member] + DEMOTED_MS * is_master
+        return member in self.demoted_ms and now_ms >= self.demoted_ms[member] + grace_ms * is_master
 
 
 class Monitor:
@@ -228,7 +231,8 @@ class Monitor:
         if group.claim is None and self.clock_ms < group.began_ms + self.cluster.silence_ms:
             found.update(replicas.candidates)      # nodes start together: leave the first one time to claim
         available = [member for member in replicas.candidates if member in found]
-        current = [member for member in available if not group.is_passed_over(member, self.clock_ms)]
+        grace_ms = self.cluster.length_ms(timers.SENTINEL_DEMOTED)
+        current = [one for one in available if not group.is_passed_over(one, self.clock_ms, grace_ms)]
         return current or available
 
     def claim_if_due(self, group: Group, available: list[int], is_settled: bool) -> None:

@@ -126,5 +126,6 @@ def nodes(client, args):
         "heartbeat": row.heartbeat, "age-ms": row.age_ms, "generation": row.generation,
         "suspected-by": list(row.suspected_by), "clock-ms": time_of(row.max_hlc),
         "epoch": row.epoch, "tls-port": line.tls_port,
+        "round-trip-ms": -1 if row.round_trip_ms is None else row.round_trip_ms,
     } for line, row in zip(cluster.lines(), cluster.membership.members_table(), strict=True)
       if line.state != GONE]

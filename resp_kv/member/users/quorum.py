@@ -18,7 +18,7 @@ from typing import Any
 
 from resp_kv.commands.portions import UNTIL_WOKEN
 from resp_kv.errors import CommandError
-from resp_kv.member.peer_calls import TIMEOUT_MS, Call
+from resp_kv.member.peer_calls import Call
 
 
 class UserQuorum:
@@ -33,8 +33,8 @@ class UserQuorum:
         wanted = len(self.members_to_ask()) // 2
         call = Call(partial(self.node.traffic.woken.append, client), enough=wanted)
         if wanted:
-            self.local.calls.send(call, [b"USERS", b"CONFIRM"], sorted(self.shared.heard),
-                                  max(self.node.config.get("write-request-timeout"), TIMEOUT_MS))
+            timeout_ms = max(self.node.config.get("write-request-timeout"), self.local.calls.timeout_ms)
+            self.local.calls.send(call, [b"USERS", b"CONFIRM"], sorted(self.shared.heard), timeout_ms)
         while call.awaited:
             yield UNTIL_WOKEN
         self.shortfalls = {other: reached for other, reached in self.shortfalls.items()

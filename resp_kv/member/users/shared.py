@@ -21,6 +21,7 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 from typing import Any
 
 from cluster.placement.cluster_version import SHARED_USERS
+from cluster.timing import timers
 from resp_kv.errors import CommandError
 from resp_kv.member.protocol import CallHandler, PeerProtocol
 from resp_kv.member.users.legacy import receive_logout, send_logout
@@ -49,9 +50,6 @@ from resp_kv.users.versions import (
 
 log = logging.getLogger("resp_kv.users")
 
-CATCH_UP_MS_MAX = 5000
-ASK_AGAIN_MS = 1000
-LATE_MS = 1000                 # a change that took longer to arrive counts as missed
 STORE_AGAIN_MS = 5000
 NAMES_SHOWN_MAX = 10
 
@@ -155,7 +153,8 @@ class SharedUsers(PeerProtocol):
                 self.look_at_progress()
             case [b"NEW" | b"LATE" as kind, text, *absent]:
                 update = decoded_update(text)
-                is_old = any(entry.at_ms < self.node.now_ms - LATE_MS for entry in update.live.values())
+                oldest_ms = self.node.now_ms - self.local.env.timers.of(timers.USERS_LATE, member)
+                is_old = any(entry.at_ms < oldest_ms for entry in update.live.values())
                 self.merge(member, update, is_late=kind == b"LATE" or is_old, absent=list(map(int, absent)))
             case [b"LOGOUT"]:
                 receive_logout(self)
@@ -261,7 +260,7 @@ class SharedUsers(PeerProtocol):
         is_ask_due = now_ms >= self.ask_ms
         for member in filter(self.local.is_connected, self.local.others()):
             if is_ask_due and member not in self.heard:
-                self.ask_ms = now_ms + ASK_AGAIN_MS
+                self.ask_ms = now_ms + self.local.env.timers.anywhere(timers.USERS_ASK)
                 self.send_all(member, b"ASK")
             elif member in self.owed:
                 self.send_all(member, b"ALL")
@@ -269,7 +268,7 @@ class SharedUsers(PeerProtocol):
             self.store_ms = now_ms + STORE_AGAIN_MS
             self.saved.store()
         if self.node.is_holding_clients and not self.give_up_ms:
-            self.give_up_ms = now_ms + CATCH_UP_MS_MAX
+            self.give_up_ms = now_ms + self.local.env.timers.anywhere(timers.USERS_CATCH_UP)
         self.look_at_progress(is_overdue=0 < self.give_up_ms <= now_ms)
 
     def look_at_progress(self, *, is_overdue: bool = False) -> None:

@@ -23,6 +23,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from cluster.placement.cluster_version import SHARED_USERS
+from cluster.timing import timers
 from resp_kv.member.protocol import CallHandler, PeerProtocol
 from resp_kv.member.users.offers import (
     Obstacle,
@@ -33,7 +34,7 @@ from resp_kv.member.users.offers import (
     unequal_keys,
 )
 from resp_kv.member.users.saved import SavedUsers
-from resp_kv.member.users.shared import ASK_AGAIN_MS, CATCH_UP_MS_MAX, SharedUsers, has_heard_enough
+from resp_kv.member.users.shared import SharedUsers, has_heard_enough
 from resp_kv.users.versions import (
     Baseline,
     Update,
@@ -126,11 +127,12 @@ class UserSharing(PeerProtocol):
             return
         now_ms = self.local.env.monotonic_ms
         if self.is_asking and now_ms >= self.ask_ms:
-            self.ask_ms = now_ms + ASK_AGAIN_MS
+            self.ask_ms = now_ms + self.local.env.timers.anywhere(timers.USERS_ASK)
             self.repeat_calls()
             self.advance()
         if self.node.is_holding_clients and not self.node.shared_users:
-            self.give_up_ms = self.give_up_ms or now_ms + CATCH_UP_MS_MAX
+            if not self.give_up_ms:
+                self.give_up_ms = now_ms + self.local.env.timers.anywhere(timers.USERS_CATCH_UP)
             if self.knows_enough():
                 self.let_clients_in()
             elif now_ms >= self.give_up_ms:

@@ -9,7 +9,7 @@ reaches a group that is gone, that costs only time:
 
     the group finds nothing         it registers again, and is notified when the key is newer
     the group has left              the next group is notified
-    no answer for SILENT_MS         the next group is notified, too; and until that node speaks again, each
+    no answer in time               the next group is notified, too; and until that node speaks again, each
                                     notification to it is doubled by one to another node
 
 Each *turn* of a key has a queue of its own: lists, sorted sets, each consumer group, and XREAD, whose clients
@@ -31,9 +31,9 @@ from typing import Any
 
 from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
+from cluster.timing import timers
 from resp_kv.routing.blocking.arguments import GROUP, TOGETHER
 
-SILENT_MS = 200
 ENTRIES_MAX = 100_000                # of one node
 BYTES_MAX = 16 << 20                 # of the keys of those entries
 TURN_BYTES_MAX = 16
@@ -199,7 +199,8 @@ class KeyQueues:
         self.send(*group, queue.key, newest_hlc, following[0] if following else 0)
 
     def tick(self) -> None:
-        while self.sent and self.sent[0][0] + SILENT_MS <= self.env.monotonic_ms:
+        wait_ms = self.env.timers.anywhere(timers.NOTIFIED)
+        while self.sent and self.sent[0][0] + wait_ms <= self.env.monotonic_ms:
             sent_ms, queue, group = self.sent.popleft()
             if queue.notified.get(group) == sent_ms:
                 self.silent.add(group[0])

@@ -9,13 +9,13 @@ to the other replicas ahead of the pop's writes. The client's node, the *origin*
     any       DELIVERED comes                                         (none)
     any       at the origin: the client is gone, the outcome of the   DUE
               pop is unknown, or its ticket is of an earlier session
-    HELD      ASK_MS have passed: it asks (inquiry.py)                HELD
+    HELD      POP_ASK has passed: it asks (inquiry.py)                HELD
     HELD      a witness has lost the origin, too; RETURNED comes;     DUE
               nobody has answered for HELD_MS, or there has been
-              nobody to ask for CONNECT_MS
+              nobody to ask for POP_CONNECT
     DUE       its turn has come                                       UNDOING
     UNDOING   the undo is done                                        (none)
-    UNDOING   the undo has failed or timed out                        DUE after TURN_MS; HELD after a RECLAIM
+    UNDOING   the undo has failed or timed out                        DUE after a turn; HELD after a RECLAIM
 
 **With a receipt** (receipts.py), which a pop has wherever its partition's commit log takes it, the undo is a
 job of the leader (at_leader/jobs.py): RETURN from the origin, and RECLAIM from anybody else. It puts back
@@ -25,7 +25,7 @@ of times. A leader that still reaches the origin refuses a RECLAIM.
 **Without a receipt** the undo is an ordinary command, which the replicas take turns to run (plain_undo.py).
 While that takes long, its replica repeats RETURNED, which restarts the wait of the others.
 
-The other nodes store a pop with a receipt only when they have held it for STORE_MS. To store each at once
+The other nodes store a pop with a receipt only when they have held it for POP_STORE. To store each at once
 would cost every wake-up two writes on each replica. It would also let any replica that dies under load bring
 back delivered pops, which are delivered again if their origin has restarted meanwhile.
 
@@ -44,6 +44,7 @@ from cluster.bus.wire import split_frame
 from cluster.errors import StoreError
 from cluster.placement.cluster_version import RECEIPTS_FOR_ALL_POPS
 from cluster.quorum.levels import QUORUM
+from cluster.timing import timers
 from resp_kv.resp.encoding import encoded_reply
 from resp_kv.routing.blocking.announcer import Announcer
 from resp_kv.routing.blocking.at_leader.jobs import Operation, WaitJob, outcome_in
@@ -58,16 +59,11 @@ from resp_kv.routing.blocking.messages import (
     tickets_in,
 )
 from resp_kv.routing.blocking.own_pops import OwnPops
-from resp_kv.routing.blocking.plain_undo import TURN_MS, PlainUndo
+from resp_kv.routing.blocking.plain_undo import PlainUndo
 from resp_kv.routing.blocking.pop_job import PopJob, ticket_of
 from resp_kv.routing.blocking.pop_log import PopLog, StoredPop
 from resp_kv.routing.route import may_leave_receipt
 
-STORE_MS = 100                       # in which a reply and its confirmation arrive, unless something fails
-ASK_MS = 1000                        # the end of nearly every pop has come by then
-ASK_WITNESSES_MS = 250
-CONNECT_MS = 3000                    # in which a node that has just started meets the others
-RETURN_MS = 2000                     # in which a replica that was away hears that another has undone a pop
 UNDOS_A_TICK = 500
 BYTES_MAX = 128 << 20                # beyond this the oldest pops without a receipt are forgotten
 OVERHEAD_BYTES = 500                 # of one such pop, beside its command
@@ -148,7 +144,7 @@ class PendingPops:
 
     def give_back(self, ticket: Ticket, key: bytes, undo: PlainUndo | None = None) -> None:
         """Undo one of this member's pops. What it holds so far may be of a cancelled attempt."""
-        pop = PendingPop(ticket, key, undo, store_ms=self.env.monotonic_ms + STORE_MS)
+        pop = PendingPop(ticket, key, undo, store_ms=self.end_of(timers.POP_STORE))
         if (former := self.pops.get(ticket)) is not None:
             pop.size, pop.stored = former.size, former.stored
         self.pops[ticket] = pop
@@ -270,7 +266,8 @@ class PendingPops:
             self.forget(ticket)
         self.pops[ticket] = pop
         self.size += pop.size
-        pop.store_ms, pop.ask_ms = self.env.monotonic_ms + STORE_MS, self.env.monotonic_ms + ASK_MS
+        pop.store_ms = self.end_of(timers.POP_STORE)
+        pop.ask_ms = self.end_of(timers.POP_ASK)
         end = self.witness.take_end(ticket)
         if end is Message.DELIVERED:
             self.forget(ticket)
@@ -304,10 +301,17 @@ class PendingPops:
         """Return False if a pop has ended, or a later attempt under its ticket is held in its place."""
         return self.pops.get(pop.ticket) is pop
 
+    def end_of(self, timer: timers.Timer) -> int:
+        """Return when a timer ends that begins now."""
+        distance_ms = self.roster.farthest_ms
+        end_ms: int = self.env.monotonic_ms + (timer.at(distance_ms) if distance_ms else timer.near_ms)
+        return end_ms
+
     def ask(self, pop: PendingPop) -> None:
         """Ask how a pop has ended. Silence means nothing while this node is away, or anybody is busy."""
         members = whom_to_ask(self.roster, pop.key, pop.ticket.origin)
-        pause_ms = ASK_MS if pop.ticket.origin in members else ASK_WITNESSES_MS
+        pause_ms = self.env.timers.anywhere(
+            timers.POP_ASK if pop.ticket.origin in members else timers.POP_ASK_WITNESSES)
         pop.ask_ms = self.env.monotonic_ms + pause_ms
         for member in members:
             self.announcer.send(member, Message.ASK, pop.ticket, pop.key)
@@ -315,7 +319,7 @@ class PendingPops:
             return
         if not self.is_away(pop) and not self.reach.is_anybody_busy():
             pop.silent_ms += pause_ms
-            if pop.silent_ms > (HELD_MS if members else CONNECT_MS):
+            if pop.silent_ms > (HELD_MS if members else self.env.timers.anywhere(timers.POP_CONNECT)):
                 self.make_due(pop)
 
     def is_away(self, pop: PendingPop) -> bool:
@@ -335,7 +339,7 @@ class PendingPops:
         """Begin to undo a pop that is DUE, and return True, unless it is too early. The origin goes first."""
         now_ms, is_origin = self.env.monotonic_ms, self.own.is_returning(pop.ticket)
         if pop.undo is not None and self.is_away(pop):
-            pop.due_ms = now_ms + RETURN_MS
+            pop.due_ms = self.end_of(timers.POP_RETURN)
         if now_ms < pop.due_ms + (0 if pop.undo is None or is_origin else pop.undo.turn_ms(self.roster)):
             return False
         pop.state = State.UNDOING
@@ -353,7 +357,7 @@ class PendingPops:
         if is_done:
             self.confirm(pop.ticket, pop.key)
         else:
-            pop.state, pop.due_ms = State.DUE, self.env.monotonic_ms + TURN_MS
+            pop.state, pop.due_ms = State.DUE, self.end_of(timers.UNDO_TURN)
 
     def reclaimed(self, pop: PendingPop, reply: bytes | None, error: Any) -> None:
         """The others are not told: if the pop's entry has failed, its ticket may still be served."""
@@ -380,6 +384,6 @@ class PendingPops:
             elif pop.state is State.DUE:
                 if undos < UNDOS_A_TICK:
                     undos += self.undo_in_turn(pop)
-            elif pop.undo is not None and pop.due_ms + TURN_MS // 2 <= now_ms and (
+            elif pop.undo is not None and pop.due_ms + timers.UNDO_TURN.near_ms // 2 <= now_ms and (
                     not self.own.is_returning(pop.ticket)):
                 self.announce(Message.RETURNED, pop.ticket, pop.key)

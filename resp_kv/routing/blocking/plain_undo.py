@@ -1,7 +1,7 @@
 """Putting back a pop that has no receipt, with an ordinary LPUSH, RPUSH or ZADD.
 
 Without a commit log nobody can tell whether the pop has taken effect, or was undone already. So its HELD
-carries the command, and the replicas take turns to run it: each waits TURN_MS for every live one before it,
+carries the command, and the replicas take turns to run it: each waits a turn for every live one before it,
 and the one that has run it sends DELIVERED. The element comes back at least once. It comes twice if the pop
 has failed after all, or if a replica misses that DELIVERED.
 """
@@ -11,6 +11,7 @@ from typing import Any
 
 from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
+from cluster.timing import timers
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of
 from resp_kv.routing.blocking import receipts
@@ -20,7 +21,6 @@ from resp_kv.routing.execute.executor import check_keys
 from resp_kv.routing.execute.job import Job
 from resp_kv.routing.scatter import ScatterGather
 
-TURN_MS = 1000
 POP_BYTES_MAX = 60 << 20             # of one pop, which travels in a frame
 UNDOING = frozenset(("lpush", "rpush", "zadd"))
 
@@ -65,7 +65,7 @@ class PlainUndo:
         """Return how long this node leaves the undo to the replicas before it."""
         plan = roster.plan_for(self.key)
         before = plan.replicas[:plan.mine] if plan.mine >= 0 else plan.replicas
-        return TURN_MS * sum(map(roster.is_alive, before))
+        return timers.UNDO_TURN.at(roster.farthest_ms) * sum(map(roster.is_alive, before))
 
     def run(self, router: Any, is_wanted: Callable[[], bool], then: Callable[[bool], None]) -> None:
         """Call `then` with whether that has succeeded. The elements are dropped if their key has another type

@@ -12,19 +12,19 @@ group corrects its registration instead of popping.
 
 **Skipping the first pop.** After EMPTY_POPS commands have found nothing, the next ones join without trying
 the keys. If a write has just come, its notification is on the way, so only commands that can wait for
-SKIP_TIMEOUT_MS do this. The count begins again when a notification is in vain, at each notification if there
+it do this. The count begins again when a notification is in vain, at each notification if there
 are several keys, and when the live members change, so that a node which has lost its quorum says so.
 """
 
 from collections.abc import Hashable, Iterable
 from typing import Any
 
+from cluster.timing import timers
 from resp_kv.routing.blocking.arguments import READING
 from resp_kv.routing.blocking.key_queues import LEAVE, REGISTER, RENEW, SERVED
 from resp_kv.routing.blocking.waiter import BlockedClient, Versions
 
 EMPTY_POPS = 3
-SKIP_TIMEOUT_MS = 1000
 
 
 class WaitGroup:
@@ -44,7 +44,7 @@ class WaitGroup:
         first = next(iter(self.clients), None)
         is_quiet = not self.notified and (first is None or not first.is_busy)
         return is_quiet and self.empty_pops >= EMPTY_POPS and not self.is_reader and (
-            not 0 < timeout_ms < SKIP_TIMEOUT_MS)
+            not 0 < timeout_ms < self.blocked.env.timers.anywhere(timers.NOTIFICATION))
 
     # -- clients ------------------------------------------------------------------------------
 

@@ -22,7 +22,6 @@ from cluster.placement.keys import is_sound
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import BLOCKED
 from resp_kv.routing.blocking.arguments import MOVING, source_keys, timeout_ms_of
-from resp_kv.routing.blocking.at_leader.leader_wait import GRACE_MS
 from resp_kv.routing.blocking.at_leader.origin import Origin
 from resp_kv.routing.blocking.key_queues import LEAVE, KeyQueues
 from resp_kv.routing.blocking.legacy import pop_frames
@@ -93,7 +92,7 @@ class BlockedClients:
         """A leader keeps the time-out itself. This node's own timer is then only for a leader that fails."""
         wait = waiter.blocked = self.origin.new_wait(client, command, args, stored)
         if wait is not None:
-            self.waiting.remember(client, timeout_ms and timeout_ms + 2 * GRACE_MS)
+            self.waiting.remember(client, timeout_ms and timeout_ms + 2 * wait.grace_ms())
             wait.begin(timeout_ms)
             return
         self.waiting.remember(client, timeout_ms)

@@ -15,12 +15,12 @@ from typing import Any
 
 from cluster.errors import StoreError
 from cluster.quorum.levels import BadLevel
+from cluster.timing import timers
 from resp_kv.errors import CommandError
 
 log = logging.getLogger(__name__)
 
 INTERNAL_ERROR = "ERR internal error, see the server's log; the command may or may not have been done"
-MARGIN_MS = 1000                     # for an election, beside the time-outs of a read and a write
 
 
 def error_line(node: Any, error: Exception) -> str:
@@ -50,8 +50,9 @@ class Watchdog:
         owed = {client: replies for client in self.node.clients.values()
                 if client.pipeline is not None and (replies := client.pipeline.unanswered())}
         defaults = self.coordinator.defaults
+        margin_ms = self.coordinator.env.timers.anywhere(timers.FAULT_MARGIN)
         self.coordinator.env.call_later(
-            defaults.read_timeout_ms + defaults.write_timeout_ms + MARGIN_MS,
+            defaults.read_timeout_ms + defaults.write_timeout_ms + margin_ms,
             partial(self.fail_overdue, owed, self.busy_waiters(), list(self.locks.running)))
 
     def busy_waiters(self) -> set[Any]:

@@ -27,6 +27,7 @@ from cluster.placement.keys import SLOTS, stored_key
 from cluster.placement.partitions import slots_of
 from cluster.quorum.levels import LOCAL_ONE, QUORUM
 from cluster.quorum.outcome import MOVED_ON
+from cluster.timing import timers
 from resp_kv.commands.keys.scanning import ALL_NODES_TAG, BUCKETS, POSITIONS, SHARE_TAGS
 from resp_kv.commands.reply_limit import ReplyTooLarge
 from resp_kv.commands.routes import Route
@@ -53,7 +54,7 @@ ANY_KEY = stored_key(0, b"")           # every `X` frame has one
 PARTITIONS_AT_ONCE = 1024              # bounds the work of a SCAN call that stops early
 WIDENING_MAX = 16                      # times the slots that a SCAN call has passed, for its next step
 ATTEMPTS_MAX = 3
-MEETING_MS, MEETINGS_MAX = 100, 10     # a node that has just started empty has yet to reach the others
+MEETINGS_MAX = 10                      # a node that has just started empty has yet to reach the others
 SCAN_MS_MAX = 600_000                  # a scan of a large database takes long
 WATCH_MS = 100                         # between two looks at whether a scanning node still responds
 NO_REPLICA = "CLUSTERDOWN some keys have no replica that is alive"
@@ -341,7 +342,8 @@ class ClusterScan:
             self.start()
         elif error == REFILLING and self.meetings < MEETINGS_MAX and self.is_wanted():
             self.failures, self.meetings = 0, self.meetings + 1
-            self.scans.coordinator.env.call_later(MEETING_MS, self.start)
+            env = self.scans.coordinator.env
+            env.call_later(env.timers.anywhere(timers.SCAN_MEET), self.start)
         else:
             self.then(None, error)
 

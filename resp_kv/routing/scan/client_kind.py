@@ -15,9 +15,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from cluster.timing import timers
+
 GRACE_MS = 10_000
 START_MS = 2000                # in which a program that has read the map connects to the masters
-REPORT_MS = 100                # by which a reading may be older than another node's report says
 ORIGINS_MAX = 10_000
 MAPS_MAX = 8                   # of one origin
 HOLDERS_MAX = 64               # of one map; beyond that it is never forgotten
@@ -98,7 +99,8 @@ class MapReaders:
         """Return whether this is the first connection that its origin has opened here, just after a reading.
         That is how a program starts."""
         told_ms, origin = self.node.monotonic_ms - reading.age_ms, origin_of(client)
-        return told_ms - REPORT_MS <= client.created_ms <= told_ms + START_MS and not any(
+        report_ms = self.node.cluster.coordinator.env.timers.anywhere(timers.MAP_REPORT)
+        return told_ms - report_ms <= client.created_ms <= told_ms + START_MS and not any(
             other.created_ms >= told_ms and other.id < client.id and other.id not in self.ids
             and other.on_cluster_port == client.on_cluster_port and origin_of(other) == origin
             for other in self.node.clients.values())

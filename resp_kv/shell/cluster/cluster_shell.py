@@ -26,6 +26,7 @@ from cluster.placement.databases import numbers_of, shown, whole_in
 from cluster.placement.document import DOCUMENT_FILE, Member, from_json
 from cluster.quorum import levels
 from cluster.repair.anti_entropy import Options as RepairOptions
+from cluster.timing import timers
 from cluster.topology.format import decode_answer
 from cluster.topology.news import news
 from cluster.topology.redundancy import redundancy_of
@@ -59,7 +60,7 @@ from resp_kv.shell.storage.walker import Walker
 
 log = logging.getLogger("resp_kv.cluster")
 
-RETIRE_S, RETIRE_LOOK_S, RETIRE_S_MAX = 0.2, 0.01, 1.0
+RETIRE_LOOK_S = 0.01
 
 
 class ClusterShell(Events):
@@ -150,8 +151,8 @@ class ClusterShell(Events):
             return
         self.member.retirement.begin()
         self.driver.flush_now()
-        end_s = self.loop.time() + RETIRE_S_MAX
-        await asyncio.sleep(RETIRE_S)
+        end_s = self.loop.time() + self.environment.timers.anywhere(timers.RETIRE_AT_MOST) / 1000
+        await asyncio.sleep(self.environment.timers.anywhere(timers.RETIRE) / 1000)
         while self.loop.time() < end_s and (
                 self.cluster_node.locks.running or self.coordinator.requests.under_way):
             await asyncio.sleep(RETIRE_LOOK_S)

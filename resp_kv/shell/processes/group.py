@@ -18,10 +18,11 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any
 
+from cluster.timing import timers
 from resp_kv.commands.portions import UNTIL_WOKEN
 from resp_kv.commands.server.config import reset_statistics
 from resp_kv.errors import CommandError
-from resp_kv.member.peer_calls import CLIENT_IDS_A_MEMBER, TIMEOUT_MS
+from resp_kv.member.peer_calls import CLIENT_IDS_A_MEMBER
 from resp_kv.shell.processes import config_file, settings
 from resp_kv.shell.processes.record import Fields, Status
 from resp_kv.shell.processes.start import Place
@@ -165,7 +166,8 @@ class ProcessGroup:
     def wait(self, client: Any) -> Generator[int, None, list[int]]:
         """Pause a client's command until the others have applied all changes so far, and the undoing of those
         that one of them has refused. Return the numbers of the processes that have not."""
-        end_ms = self.node.monotonic_ms + max(TIMEOUT_MS, self.node.config.get("write-request-timeout"))
+        end_ms = self.node.monotonic_ms + max(timers.PEER_CALL.near_ms,
+                                              self.node.config.get("write-request-timeout"))
         while True:
             version, refusals = self.version, self.fields.get("refusals")
             while (late := self.behind(version)) and self.node.monotonic_ms < end_ms:

@@ -12,7 +12,7 @@ processes die together, and it lets clients in with the saved users when a start
 import time
 from typing import Any
 
-from resp_kv.member.users.shared import LATE_MS
+from cluster.timing import timers
 from resp_kv.shell.processes.record import Fields
 from resp_kv.users.rules import shown
 from resp_kv.users.versions import (
@@ -53,7 +53,7 @@ class GroupUsers:
 
     def apply(self, known: Fields, fields: Fields) -> None:
         """`known` is what was applied before, and empty at the start."""
-        is_late = monotonic_ms() - fields.get("users_ms", 0) > LATE_MS
+        is_late = monotonic_ms() - fields.get("users_ms", 0) > timers.USERS_LATE.near_ms
         if fields.get("shared") != known.get("shared"):
             self.recorded = set_in(fields["shared"])
             self.merge(self.recorded.whole(), is_late=is_late)

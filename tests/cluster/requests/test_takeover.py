@@ -5,7 +5,7 @@ from collections import deque
 import pytest
 
 from cluster.quorum.levels import ALL, QUORUM
-from cluster.requests.takeover import DOUBT_MS
+from cluster.timing import timers
 from tests.cluster.leases.test_leases import with_holder
 from tests.cluster.nodes import Nodes
 from tests.cluster.requests.test_blind import begin, deliver
@@ -47,7 +47,7 @@ def test_the_outcome_is_unknown_if_the_coordinator_is_lost_over_it(nodes, asked,
     written = replaced_before_its_answer(nodes, asked, value, tombstone)
     nodes.lose_held()
     nodes.down(0)
-    nodes.run().pass_ms(DOUBT_MS)
+    nodes.run().pass_ms(timers.DOUBT.near_ms)
     assert nodes.read(2, b"a").request.value == value
     assert written.text.endswith("the write may still take effect")
 

@@ -1,5 +1,6 @@
 """Whom node 0 finds slow, given how long nodes 1 and 2 take to answer its pings."""
 
+from random import Random
 from types import SimpleNamespace
 
 import pytest
@@ -7,22 +8,30 @@ import pytest
 from cluster.bus.wire import BadFrame, split_frame
 from cluster.standing.format import Answer, Report, decoded_answer, decoded_report
 from cluster.standing.slowness import HOLD_MS_MIN, Slowness
+from cluster.timing.round_trips import RoundTrips
+from cluster.timing.timers import Timers
 
 
 class Observer:
     """It stands in for the coordinator, the roster and the environment."""
 
-    me, dcs = 0, ["dc"] * 3
+    me = 0
 
-    def __init__(self):
+    def __init__(self, dcs="aaa"):
+        self.dcs, self.timers = dcs, Timers()
+        self.round_trips = RoundTrips(self, self.timers.use_round_trips)
+        self.round_trips.use_members(dict(enumerate(dcs)), self.me)
         self.env = self.roster = self.requests = self
         self.clock, self.replica = SimpleNamespace(last=0), SimpleNamespace(writes=0)
         self.monotonic_ms, self.next_id, self.pongs, self.busy = 1000, 1, [], ()
         self.slowness, self.overload_ms = Slowness(self), 0
-        self.slowness.use_members([1, 2])
+        self.slowness.use_members(list(range(1, len(dcs))))
 
     def is_alive(self, member):
         return True
+
+    def silent_for(self, member):
+        return 0
 
     def is_busy(self, member):
         return member in self.busy
@@ -42,7 +51,7 @@ class Observer:
                 self.pongs.remove(pong)
                 self.slowness.hear(pong[1], {"request": pong[2],
                                              "annotation": int(cpu_share * self.monotonic_ms)})
-        return [member for member in (1, 2) if self.slowness.slow >> member & 1]
+        return [member for member in range(len(self.dcs)) if self.slowness.slow >> member & 1]
 
 
 def stopped(for_ms, of_ms):
@@ -117,6 +126,41 @@ def test_a_member_that_stalls_takes_the_place_of_one_that_is_quick_again(observe
     assert observer.run(8000, {1: stopped(900, 1000), 2: lambda _: 50}) == [2]
 
 
+def distant(round_trip_ms, delay=lambda _: 0):
+    random = Random(round_trip_ms)
+    return lambda now_ms: round_trip_ms * random.uniform(1, 1.3) + delay(now_ms)
+
+
+@pytest.mark.parametrize("dcs, first_ms, second_ms", [("abc", 0, 0), ("abc", 70, 70), ("abc", 300, 20),
+                                                      ("aba", 200, 0), ("abb", 200, 200)])
+def test_a_member_elsewhere_is_slow_for_its_stalls_and_not_for_its_distance(dcs, first_ms, second_ms):
+    observer = Observer(dcs)
+    assert observer.run(9000, {1: distant(first_ms), 2: distant(second_ms)}) == []
+    for ms in 5000, 90_000:
+        assert observer.run(ms, {1: distant(first_ms, stopped(900, 1000)), 2: distant(second_ms)}) == [1]
+        assert observer.timers.distance_ms(1) <= 1.3 * first_ms
+
+
+def test_a_member_of_a_near_zone_stays_slow_while_it_is_steadily_late():
+    observer = Observer("abc")
+    assert observer.run(5000, {}) == []
+    assert observer.run(4500, {1: lambda _: 80}) == observer.run(90_000, {1: lambda _: 80}) == [1]
+
+
+def test_a_longer_route_to_a_centre_makes_nobody_slow():
+    observer = Observer("aabb")
+    for ms in 20, 200:
+        assert observer.run(9000, {2: distant(ms), 3: distant(ms)}) == []
+
+
+def test_a_node_among_many_judges_its_neighbours_and_notices_the_work_of_any():
+    observer = Observer("a" * 12)
+    assert observer.run(9000, {6: lambda _: 80, 11: lambda _: 80}) == [11] and not observer.overload_ms
+    observer.busy = (5,)
+    observer.run(9000, {5: lambda _: 700})
+    assert observer.monotonic_ms < observer.overload_ms
+
+
 def test_frames_are_decoded_whole_or_refused():
     report, answer = Report(1 << 300, 2), Answer(7, 5, 0, {3: 1 << 60}, {1: 9}, [(0, 5, 6)])
     assert decoded_report(report.encoded()) == report and decoded_answer(7, answer.encoded()) == answer
@@ -125,3 +169,10 @@ def test_frames_are_decoded_whole_or_refused():
         for damaged in [body + b"\0", *[body[:size] for size in range(len(body))]]:
             with pytest.raises(BadFrame):
                 decode(damaged)
+
+
+@pytest.mark.parametrize("nodes", [12, 25, 100])
+def test_a_node_sends_ten_pings_a_second_however_many_there_are(nodes):
+    observer, pings = Observer("a" * nodes), []
+    observer.run(10_000, dict.fromkeys(range(nodes), lambda now_ms: pings.append(now_ms) or 0))
+    assert 90 <= len(pings) <= 100

@@ -6,6 +6,7 @@ import pytest
 
 from cluster.bus.wire import BadFrame
 from cluster.placement.keys import stored_key
+from cluster.timing import timers
 from resp_kv.commands.table import row_of
 from resp_kv.node.node import Node
 from resp_kv.routing.blocking import key_queues as queues
@@ -348,7 +349,7 @@ def push_unheard(nodes):
     nodes.hold(0, 1)
     nodes.clients[2].send("RPUSH", "q", "1")
     for _ in range(5):
-        nodes.pass_ms(queues.SILENT_MS)
+        nodes.pass_ms(timers.NOTIFIED.near_ms)
     nodes.lose_held()
     nodes.pass_ms(RENEW_MS)
     nodes.pass_ms(400)                     # node 0 has seemed unresponsive

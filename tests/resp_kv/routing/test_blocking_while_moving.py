@@ -2,8 +2,8 @@
 
 import pytest
 
+from cluster.timing import timers
 from resp_kv.routing.blocking.messages import HELD_MS
-from resp_kv.routing.blocking.plain_undo import TURN_MS
 from tests.cluster.topology import changed
 from tests.resp_kv.replicated import Replicated, parsed
 
@@ -28,5 +28,5 @@ def test_a_replica_that_is_none_any_more_hears_that_a_pop_was_delivered(nodes):
     nodes.let_go()
     assert parsed(client.output()) == [[b"q", b"first"]]
     nodes.pass_ms(HELD_MS)
-    nodes.pass_ms(len(OLD) * TURN_MS)
+    nodes.pass_ms(len(OLD) * timers.UNDO_TURN.near_ms)
     assert client.run("LRANGE", "q", 0, -1) == [b"second"]

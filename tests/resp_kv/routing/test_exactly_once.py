@@ -6,6 +6,7 @@ from cluster.atomic.receipts import RECEIPT_REPLY_BYTES_MAX
 from cluster.placement.databases import numbers_of
 from cluster.placement.keys import slot_of
 from cluster.placement.partitions import partition_of
+from cluster.timing import timers
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes, parsed
 
 SCRIPT = "return redis.call('INCR', KEYS[1])"
@@ -246,5 +247,5 @@ def test_two_nodes_do_not_keep_relaying_a_command_to_each_other(nodes):
     nodes[0].logs.leaders[0].drain()
     nodes.wait_ms(1000)
     for number in 0, 1:
-        nodes[number].logs.leaders[0].election.redirect(1 - number, 1000)
+        nodes[number].logs.leaders[0].election.redirect(1 - number, timers.ASIDE)
     assert nodes.ask(2, "INCR n") == 2

@@ -8,11 +8,11 @@ import pytest
 
 from cluster.bus.wire import BadFrame, split_frame
 from cluster.placement.keys import stored_key
+from cluster.timing import timers
 from resp_kv.node.node import Node
 from resp_kv.routing.blocking import pop_job
 from resp_kv.routing.blocking.legacy import pop_frames
 from resp_kv.routing.blocking.messages import Message, ticket_in
-from resp_kv.routing.blocking.pending_pops import STORE_MS
 from resp_kv.routing.blocking.pop_log import PopLog
 from tests.resp_kv.faulty import FaultyNodes, nodes
 from tests.resp_kv.routing.test_waiting_at_the_leader import assert_at_rest, hang_up, is_message
@@ -104,12 +104,12 @@ def test_a_replica_stores_a_pop_whose_end_is_overdue(nodes, database):
     [ticket] = nodes[2].blocked.pending_pops.pops
     assert nodes[2].blocked.pending_pops.pops[ticket].stored is None
     nodes[0].blocked.pending_pops.forget(ticket)
-    nodes.wait_ms(2 * STORE_MS)
+    nodes.wait_ms(2 * timers.POP_STORE.near_ms)
     assert not popping.is_done() and nodes.ask(0, select, "LRANGE q 0 -1") == [b"b"]
     nodes.restart(1)
     nodes.restart(2)
     nodes.lose_frames()
-    nodes.wait_ms(STORE_MS)
+    nodes.wait_ms(timers.POP_STORE.near_ms)
     assert_at_rest(nodes)
     assert nodes.ask(0, select, "LRANGE q 0 -1") == [b"a", b"b"]
     env = nodes[2].coordinator.env

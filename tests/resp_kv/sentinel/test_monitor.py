@@ -23,6 +23,9 @@ class Member:
         own = Status(26379, 0, (DATABASE,), {}) if has_sentinel else Status(0, 0, (), {})
         self.monitor = Monitor(self, own, net.now_ms)
 
+    def length_ms(self, timer):
+        return timer.near_ms
+
     def others(self):
         return [member for member in range(self.net.count) if member != self.me]
 

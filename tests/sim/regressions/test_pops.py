@@ -4,10 +4,10 @@ from functools import partial
 
 import pytest
 
+from cluster.timing import timers
 from resp_kv.routing.blocking.at_leader import jobs
 from resp_kv.routing.blocking.at_leader.leader_queues import LeaderQueues
 from resp_kv.routing.blocking.pending_pops import PendingPops, State
-from resp_kv.routing.blocking.plain_undo import TURN_MS
 from tests.sim.search import calls
 from tests.sim.waiting.scenario import waiting
 
@@ -24,7 +24,7 @@ def test_a_pop_is_put_back_once_though_that_takes_long(search):
     """The next replica once took the first one for dead, and did it again."""
     def is_slow_to_undo(pops):
         return any(pop.state is State.UNDOING and pop.undo is not None
-                   and pop.due_ms + TURN_MS // 2 <= pops.env.monotonic_ms
+                   and pop.due_ms + timers.UNDO_TURN.near_ms // 2 <= pops.env.monotonic_ms
                    and not pops.own.is_returning(pop.ticket) for pop in pops.pops.values())
 
     search.reach(ambushed(("kill", "taker", 0), delay_ms=40),

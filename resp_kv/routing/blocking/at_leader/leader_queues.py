@@ -17,6 +17,7 @@ from typing import Any
 from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
 from cluster.placement.keys import DATABASE_AT
+from cluster.timing import timers
 from resp_kv.commands.streams import ids
 from resp_kv.errors import CommandError
 from resp_kv.node.wait_queues import CONSUMERS, Attempt, Demand, Turn, WaitQueues, kind_of, turns_of
@@ -37,7 +38,6 @@ from resp_kv.routing.blocking.waiter import DryRunContext
 
 LINGER_MS = 1000
 FORGOTTEN_MS = 3 * RENEW_MS          # after which a waiter that its node has not renewed is dismissed
-SWEEP_TIMEOUT_MS_MIN = 500           # a command with less must not depend on a sweep to find its element
 RANK_BITS = 16                       # below the time of day in ms
 POPPED_TURNS = ("list", None), ("zset", None)
 
@@ -246,7 +246,7 @@ class LeaderQueues:
                                   and self.known.advance(waiter.ticket)):
             return False
         key = demand.turns[0][0]
-        if key in self.filled and 0 < timeout_ms < SWEEP_TIMEOUT_MS_MIN:
+        if key in self.filled and 0 < timeout_ms < self.env.timers.anywhere(timers.LEADER_SWEEP):
             return False
         self.enqueue(waiter, demand, 0, timeout_ms)
         if key in self.filled:

@@ -24,6 +24,7 @@ from typing import Any
 from cluster.atomic.receipts import CANCELLED
 from cluster.placement.keys import DATABASE_AT, stored_key
 from cluster.quorum.failure import Failure
+from cluster.timing import timers
 from resp_kv.commands.streams import ids
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import encoded_reply
@@ -43,7 +44,6 @@ from resp_kv.routing.blocking.messages import Message, Ticket, frame_for, words_
 
 RETRY_MS = 50
 IDLE_TIMEOUT_MS = 1000               # commands with time-outs this long end together, and come back together
-GRACE_MS = 100                       # for the leader's word that a wait has ended
 UNKNOWN = Failure("TIMEOUT the leader of this key does not answer; the command may have taken something")
 
 
@@ -277,6 +277,13 @@ class LeaderWait:
     def is_attempting(self) -> bool:
         return self.job is not None
 
+    def grace_ms(self) -> int:
+        """Return for how long the leader's word is awaited that the wait has ended."""
+        roster = self.origin.roster
+        if not roster.farthest_ms:
+            return timers.WAIT_ENDED.near_ms
+        return timers.WAIT_ENDED.at(roster.distance_at(roster.plan_for(self.key), self.levels.write))
+
     def time_out(self) -> None:
         """The client has timed out, or was unblocked, while `is_popping`."""
         self.is_ending = True
@@ -289,7 +296,7 @@ class LeaderWait:
         if not self.command.is_write:
             self.client.wake()
             return
-        self.origin.env.call_later(GRACE_MS, self.give_up)
+        self.origin.env.call_later(self.grace_ms(), self.give_up)
         if self.leader >= 0 and self.sends == 1:
             self.origin.messenger.send(self.leader, Message.WITHDRAW, self.ticket, self.key)
         else:
@@ -334,7 +341,7 @@ class LeaderWait:
                 self.phase is Phase.SERVED and not pops(self.command)):
             origin.forget(self)
         elif is_queued and self.sends == 1:
-            origin.env.call_later(GRACE_MS, self.go_on)
+            origin.env.call_later(self.grace_ms(), self.go_on)
         else:
             self.go_on()
         if is_queued:

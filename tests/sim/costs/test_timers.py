@@ -1,0 +1,144 @@
+"""Distance alone causes no election and no error, and a failed or slow node is still replaced."""
+
+import pytest
+
+from tests.resp_kv.rig import ReplyError
+from tests.sim.costs.cluster import simulated
+
+pytestmark = pytest.mark.slow
+
+CHASING = """local key = KEYS[1]
+for _ = 1, 6 do key = redis.call('GET', key) end
+return redis.call('INCR', key)"""
+
+
+def total(cluster, name):
+    return sum(machine.node.coordinator.stats()[name] for machine in cluster.machines)
+
+
+def elections(cluster):
+    return sum(machine.node.whole.logs.elections for machine in cluster.machines)
+
+
+def errors_in(replies):
+    return [str(reply) for reply in replies if isinstance(reply, ReplyError)]
+
+
+def in_long(*values):
+    return pytest.param(*values, marks=pytest.mark.long)
+
+
+@pytest.mark.parametrize("round_trip_ms, jitter, version", [(200, 0.1, 4), (300, 0.3, 4), (300, 0.3, 3)])
+def test_plain_writes_do_not_depose_a_distant_leader(round_trip_ms, jitter, version):
+    with simulated("aaabbb", round_trip_ms, jitter=jitter, first_version=version) as cluster:
+        clients = [cluster.connect(node % 6) for node in range(12)]
+        clients[0].call("INCR", "{t}first")
+        replies = cluster.load(clients, lambda client: [
+            ("INCR", f"{{t}}{client.number}") if client in clients[:6] else
+            ("SET", f"{{t}}{client.number}", "v")], 12_000, pause_ms=50)
+        assert (errors_in(replies), elections(cluster), total(cluster, "slow_members")) == ([], 1, 0)
+        assert len(replies) > 60
+
+
+def session(tag):
+    """Return pipelines of all kinds on keys of one slot, each with its last reply."""
+    def key(name):
+        return f"{{{tag}}}{name}"
+
+    many = [b"%0100d" % number for number in range(300)]
+    return [
+        ([("EVAL", "return redis.call('INCR', KEYS[1])", 1, key("n"))], 1),
+        ([("SET", key(step), key(step + 1)) for step in range(6)], b"OK"),
+        ([("EVAL", CHASING, 1, key(0))], 1),
+        ([("WATCH", key("n")), ("MULTI",), ("INCR", key("n")), ("EXEC",)], [2]),
+        ([("WAIT", 2, 0)], lambda count: count >= 2),
+        ([("SADD", key("set"), *many)], 300),
+        ([("RENAME", key("set"), key("other")), ("SCARD", key("other"))], 300),
+        ([("BLMOVE", key("list"), key("to"), "LEFT", "LEFT", 0.1)], None),
+        ([("RPUSH", key("list"), "e"), ("BLPOP", key("list"), 0.1)], [key("list").encode(), b"e"]),
+        ([("XADD", key("x"), "1-1", "f", "v"), ("XREAD", "BLOCK", 100, "STREAMS", key("x"), 0)], bool),
+        ([("SCAN", 0, "MATCH", key("n"), "COUNT", 10_000)], [b"0", [key("n").encode()]]),
+        ([("ACL", "SETUSER", tag, "on")], b"OK"),
+        ([("DEL", key("n"), key("other"), key("x"), key(6))], 4),
+    ]
+
+
+def run_sessions(cluster, clients):
+    """Let all clients run their sessions side by side, and return the wrong replies."""
+    def go_on(client, steps):
+        def take(reply):
+            if errors_in([reply]) or not (expected(reply) if callable(expected) else reply == expected):
+                wrong.append((client.number, commands[-1][:2], reply))
+            go_on(client, steps[1:])
+
+        if steps:
+            commands, expected = steps[0]
+            client.ask(commands, take)
+        else:
+            ended.append(client)
+
+    wrong, ended = [], []
+    for client in clients:
+        go_on(client, session(f"c{client.number}"))
+    cluster.loop.run(cluster.loop.now_ms + 200_000, lambda: len(ended) == len(clients))
+    assert len(ended) == len(clients)
+    return wrong
+
+
+@pytest.mark.parametrize("dcs, version", [("abc", 4), ("aaabbb", 3), ("aaabbbccc", 4), in_long("abc", 3),
+                                          in_long("aaabbb", 4), in_long("aaabbbccc", 3)])
+def test_no_command_fails_for_distance(dcs, version):
+    with simulated(dcs, 300, jitter=0.3, first_version=version) as cluster:
+        nodes = 0, len(dcs) // 2, len(dcs) - 1
+        clients = [cluster.connect(node, database) for node in nodes for database in (0, 1)]
+        assert run_sessions(cluster, clients) == []
+
+
+def fail(cluster, node, fault):
+    if fault == "kill":
+        cluster.machines[node].crash(False)
+    elif fault == "freeze":
+        cluster.machines[node].pause(60_000)
+    else:
+        others = [other for other in range(len(cluster.machines)) if other != node]
+        cluster.network.block([pair for other in others for pair in ((node, other), (other, node))], 1)
+
+
+def failover_ms(dcs, round_trip_ms, fault, database, command):
+    """Return how long the first command takes after the leader of its key has failed."""
+    with simulated(dcs, round_trip_ms, break_ms=(3000, 3500)) as cluster:
+        leader, *_, last = cluster.replicas_of("k", database)
+        client = cluster.connect(last, database)
+        cluster.load([client], lambda _: [("INCR", "k")], 500, pause_ms=50)
+        fail(cluster, leader, fault)
+        client.call(*command)
+        return client.took_ms
+
+
+@pytest.mark.parametrize("fault", ["kill", "freeze", "cut"])
+@pytest.mark.parametrize("database, command", [(1, ("INCR", "k")), (0, ("SET", "k", 1))])
+def test_near_zones_fail_over_within_a_second_and_distant_ones_without_an_error(fault, database, command):
+    assert failover_ms("abc", 2, fault, database, command) < 1000
+    assert failover_ms("abc", 200, fault, database, command) < 4000
+
+
+@pytest.mark.parametrize("dcs, round_trip_ms", [("abc", 2), ("abc", 200), ("aaabbb", 70), ("a" * 8, 0)])
+def test_a_leader_that_turns_slow_is_replaced_and_gets_no_more_time(dcs, round_trip_ms):
+    with simulated(dcs, round_trip_ms, replication=3, jitter=0.2) as cluster:
+        leader, other, _ = cluster.replicas_of("k")
+        for stall in range(30):
+            cluster.loop.call_later(370 * stall, cluster.machines[leader].pause, 340)
+        cluster.load([cluster.connect(other)], lambda _: [("INCR", "k")], 10_000, pause_ms=100)
+        node = cluster.machines[other].node
+        assert node.whole.standings.slow == 1 << leader
+        assert node.timers.distance_ms(leader) <= 1.3 * round_trip_ms
+
+
+def test_an_idle_cluster_learns_a_new_distance():
+    with simulated("aabb", 20, jitter=0.2) as cluster:
+        node = cluster.machines[0].node
+        for round_trip_ms in 200, 70:
+            cluster.options.distance_ms = round_trip_ms / 2
+            cluster.wait_ms(7000)
+            _, near, *distant = [row.round_trip_ms for row in node.whole.membership.members_table()]
+            assert near <= 1 and all(round_trip_ms <= ms <= 1.25 * round_trip_ms for ms in distant)

@@ -15,6 +15,8 @@ from libc.stdint cimport uint64_t
 from cluster.branches import reached
 from cluster.timing import timers
 
+cdef uint32_t NEAR_LEADER_MS = timers.LEADER_HEARS.near_ms
+
 
 cdef class LeaseWaits:
     def __init__(self, Leases leases):
@@ -34,15 +36,22 @@ cdef class LeaseWaits:
     cdef int await_lease_end(self, Write request) except -1:
         """Have `take_due` yield a write when the leases are over that hold it back. The leader of a commit
         log has no such end, and is waited for until it counts as silent. Each answer calls this again,
-        and may shorten the wait: it names an end, or no more is to come from a replica that is not silent."""
+        and may shorten the wait: it names an end, or no more is to come from a replica that is not silent.
+
+        No wait ends while answers are still travelling, or the replicas would depose a distant leader."""
         cdef uint32_t silent, wait_ms = request.lease_left_ms
         self.leases.roster.asked_last(request.plan, &silent)
-        if wait_ms == 0 and request.tally.open & ~silent:
-            wait_ms = timers.LEADER_HEARS.at(self.leases.roster.distance_at(request.plan, request.level))
+        cdef uint32_t awaited = request.tally.open & ~silent
+        cdef uint32_t distance_ms = min(self.leases.roster.distance_of(request.plan, awaited),
+                                        self.leases.roster.distance_at(request.plan, request.level))
+        if distance_ms:
+            wait_ms = max(wait_ms, (timers.HEDGE if wait_ms else timers.LEADER_HEARS).at(distance_ms))
+        elif wait_ms == 0 and awaited:
+            wait_ms = NEAR_LEADER_MS
         cdef uint64_t due_ms = self.leases.env.steady_ms() + wait_ms + 1
         if not request.ask_again_ms:
             self.waiting.append(request)
-        if wait_ms and due_ms + timers.LEADER_HEARS.near_ms // 2 < request.ask_again_ms:
+        if wait_ms and due_ms + NEAR_LEADER_MS // 2 < request.ask_again_ms:
             reached("a replica shortens the wait of a write")
         request.ask_again_ms = min(request.ask_again_ms or due_ms, due_ms)
         return 0

@@ -199,22 +199,20 @@ class Slowness:
         self.slow = set_of(held)
 
     def distance_ms(self, member: int, recent: dict[int, list[Sample]]) -> int:
-        """Return the round trip that a member is allowed: that of its data centre, or what the others there
+        """Return the round trip that a member elsewhere may take: that of its centre, or what the others there
         take now, since the route may just have changed. One that is alone in a near zone has nobody to show
         that, so it is judged as if it were in this node's centre."""
         dcs, dc = self.roster.dcs, self.roster.dcs[member]
-        if self.sizes[dc] == 1 and self.peers[member].was_near:
+        if dc == dcs[self.roster.me] or (self.sizes[dc] == 1 and self.peers[member].was_near):
             return 0
-        distance_ms: int = self.env.round_trips.centre_ms(dc)
-        if dc != dcs[self.roster.me]:
-            latest = [found[-1].waited_ms for other, found in recent.items()
-                      if other != member and dcs[other] == dc]
-            distance_ms = max(distance_ms, min(latest, default=0))
+        latest = [found[-1].waited_ms for one, found in recent.items() if one != member and dcs[one] == dc]
+        distance_ms: int = max(self.env.round_trips.centre_ms(dc), min(latest, default=0))
         return distance_ms if distance_ms > timers.NEAR_MS else 0
 
 
 def delay_of(samples: list[Sample], distance_ms: int) -> Delay:
     waits_ms = sorted(0 if sample.has_worked else sample.waited_ms - distance_ms for sample in samples)
     idle_ms = fmean(waits_ms[:-1])
-    usual_ms = fmean(sample.waited_ms for sample in samples) - timers.JITTER_FACTOR * distance_ms
+    jitter_ms = timers.SLOW.at(distance_ms) - timers.SLOW.near_ms
+    usual_ms = fmean(sample.waited_ms for sample in samples) - distance_ms - jitter_ms
     return Delay(idle_ms, usual_ms, idle_ms >= timers.SLOW.at(distance_ms))

@@ -62,7 +62,7 @@ UNRESPONSIVE = Timer(400, 2)           # and then its commands go to the next re
 GOSSIP_ANSWER = Timer(0, 1)            # before the detector misses an answer, if a period is shorter
 SENTINEL_SILENCE = Timer(1250, 0.5)    # two heartbeats are missing, and the third is nearly due
 SENTINEL_DEMOTED = Timer(900, 3)       # a lost connection demotes a master until it has reported
-SLOW = Timer(30, 0.4)                  # by which the pings of a slow member are late on average
+SLOW = Timer(30, 0.25)                 # by which the pings of a slow member are late on average
 PING_OVERDUE = Timer(1000, 1)          # an open ping counts with its wait so far
 PING_LOST = Timer(3000, 1)             # it is sent again
 

@@ -92,6 +92,7 @@ def test_the_distance_is_no_reason_to_ask_others_or_to_suspect(nodes):
     """Neither for what takes answers of the other side, nor for what does not."""
     nodes.write(3, b"k", b"v", level=5)
     nodes[3].coordinator.leases.wanted = False
+    nodes[3].round_trips.note(0, FAR_MS)
     for _ in range(300):
         for level in LOCAL_QUORUM, QUORUM:
             hold_the_way(nodes)
@@ -104,9 +105,9 @@ def test_the_distance_is_no_reason_to_ask_others_or_to_suspect(nodes):
     assert float(told["usual_read_ms"]) < 10 < FAR_MS <= float(told["usual_far_read_ms"])
     hold_the_way(nodes)
     nodes.write(3, b"k", b"x", level=LOCAL_QUORUM)
-    nodes.pass_ms(300)
+    nodes.pass_ms(200 + FAR_MS)
     assert not nodes[3].coordinator.roster.is_silent(0)                      # it may be as far as that
-    nodes.pass_ms(800)
+    nodes.pass_ms(FAR_MS)
     assert nodes[3].coordinator.roster.is_silent(0)
 
 

@@ -18,6 +18,7 @@ from cluster.placement.document import found
 from cluster.placement.keys import stored_key
 from cluster.storage.keyspace import Keyspace
 from tests.invariants import no_broken_invariant
+from tests.resp_kv.replicated import WAIT_TURN
 from tests.resp_kv.rig import ReplyError
 from tests.sim.call_world import CallWorld
 from tests.sim.listeners.connection import Connection
@@ -37,6 +38,12 @@ class CountedNode(ExpiringNode):
 
     def keyspaces(self, shared):
         return [Keyspace(shared, number) for number in self.world.databases[:2]]
+
+    def tick_parts(self):
+        """Commands that pause for some milliseconds, as WAIT does, go on with the next tick."""
+        super().tick_parts()
+        for connection in [one for one in self.sockets.values() if one.waiting == WAIT_TURN]:
+            connection.resume()
 
     def settings(self):
         return super().settings() | self.world.settings

@@ -199,7 +199,7 @@ class Slowness:
         self.slow = set_of(held)
 
     def distance_ms(self, member: int, recent: dict[int, list[Sample]]) -> int:
-        """Return the round trip that a member elsewhere may take: that of its centre, or what the others there
+        """Return the round trip that a member elsewhere may take: that of its centre, or what others there
         take now, since the route may just have changed. One that is alone in a near zone has nobody to show
         that, so it is judged as if it were in this node's centre."""
         dcs, dc = self.roster.dcs, self.roster.dcs[member]

@@ -24,6 +24,7 @@ NOISE_MS = 3
 LONGER, ALIKE = 1.25, 1.5      # factors
 SAMPLES_MIN, SAMPLES_KEPT, RISE_SAMPLES = 3, 8, 5
 CENTRE_RISE_MS, MEMBER_RISE_MS = 3000, 60_000
+LONE_RISE_MS = 8000            # for a centre of one node, which is found slow before that
 
 
 class RoundTrips:
@@ -86,7 +87,8 @@ class RoundTrips:
         own.add(member, sample_ms)
         shared.add(member, sample_ms)
         centre = [other for number, other in self.routes.items() if self.dcs[number] == dc]
-        if shared.has_lasted(now_ms, CENTRE_RISE_MS) and len(shared.members) >= min(2, len(centre)):
+        span_ms = CENTRE_RISE_MS if len(centre) > 1 else LONE_RISE_MS
+        if shared.has_lasted(now_ms, span_ms) and len(shared.members) >= min(2, len(centre)):
             del self.rises[dc]
             for other in centre:
                 other.lengthen(min(shared.samples))

@@ -126,8 +126,8 @@ def test_near_zones_fail_over_within_a_second_and_distant_ones_without_an_error(
 def test_a_leader_that_turns_slow_is_replaced_and_gets_no_more_time(dcs, round_trip_ms):
     with simulated(dcs, round_trip_ms, replication=3, jitter=0.2) as cluster:
         leader, other, _ = cluster.replicas_of("k")
-        for stall in range(30):
-            cluster.loop.call_later(370 * stall, cluster.machines[leader].pause, 340)
+        for stall in range(11):
+            cluster.loop.call_later(1000 * stall, cluster.machines[leader].pause, 900)
         cluster.load([cluster.connect(other)], lambda _: [("INCR", "k")], 10_000, pause_ms=100)
         node = cluster.machines[other].node
         assert node.whole.standings.slow == 1 << leader

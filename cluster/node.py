@@ -31,7 +31,13 @@ from cluster.members.detector import DOWN
 from cluster.members.founding import Settings
 from cluster.members.timekeeper import Timekeeper
 from cluster.mending.mender import Mender
-from cluster.placement.cluster_version import CENTRE_RELAY, OLDEST, ONE_LOG_ACROSS_CENTRES, PATCHES
+from cluster.placement.cluster_version import (
+    CENTRE_RELAY,
+    OLDEST,
+    OMITTED_BODIES,
+    ONE_LOG_ACROSS_CENTRES,
+    PATCHES,
+)
 from cluster.placement.document import DOCUMENT_FILE
 from cluster.placement.member import GONE
 from cluster.quorum import levels
@@ -186,6 +192,7 @@ class ClusterNode(membership.Events):
         self.mender.on_loss()
         self.repairer.transfers.use_document(document, me)
         self.logs.use_plans(plans, self.repairer.marks.lost)
+        self.logs.omit_bodies(document.cluster_version >= OMITTED_BODIES)
         self.suspect_start.begin()
         self.moves.use_document(document, me)
         self.standings.use_members(list(document.present))

@@ -52,6 +52,7 @@ cdef class LoggedExecution(Execution):
         if not self.coordinator.clock.agreed:
             self.end(outcome.NO_AGREED_TIME)
         else:
+            self.coordinator.logs.readiness.note_wait(leader)
             leader.election.wait(self)
         return False
 

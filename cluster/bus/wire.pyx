@@ -133,7 +133,7 @@ cdef Py_ssize_t take_frame(const char* text, Py_ssize_t size, Frame* out) except
 
 cpdef bint may_be_long(char kind) noexcept:
     """Return whether a frame of this kind may have more than FRAME_BYTES_MAX."""
-    return kind in (APPEND, BUNDLE, EXECUTE, HINT, REPLY, VOTED)
+    return kind in (APPEND, APPLY, BUNDLE, EXECUTE, HINT, REPLY, VOTED)
 
 
 cdef inline int check(const char* text, const char* wanted, int count) except -1:
@@ -175,7 +175,7 @@ cdef int check_frame(const Frame* frame) except -1:
     elif kind == READ or kind == EXECUTE:
         check_key(frame)
     elif kind == VERSION:
-        need(status in (APPLIED, REFUSED, NOTHING, STALE))
+        need(status in (APPLIED, REFUSED, NOTHING, STALE, SAME))
         if status == APPLIED:
             check_version(frame, False)
     elif kind == ACKNOWLEDGE:
@@ -205,6 +205,8 @@ cdef int check_frame(const Frame* frame) except -1:
              and frame.header.deadline_ms < TERMS_END)
     elif kind == APPEND:
         need(is_slot(frame))
+    elif kind == APPLY:
+        need(is_slot(frame) and frame.header.since != 0)
     elif kind == APPENDED:
         need(status <= STORED and frame.header.level != 0)
     elif kind == COMPLETED:

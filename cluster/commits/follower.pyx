@@ -55,7 +55,10 @@ cdef int receive_entries(CommitLogs logs, int member, object link, const Frame* 
         return 0
     append.judge()
     append.log_new()
-    return append.follow(link)
+    append.follow(link)
+    if frame.header.flags & AT_ONCE and logs.slots.omits_bodies and logs.roster.silence.distance_ms[member]:
+        append.store_cold(link)
+    return 0
 
 
 @cython.final
@@ -106,7 +109,7 @@ cdef class Append:
         cdef Span body = Span(self.frame.body, self.frame.body_bytes)
         if not body.size or body.at[0] != PATCHED_FORMAT:
             return open_body(body.at, body.size)
-        self.rebuilt = rebuilt_body(body, self.coordinator.replica)
+        self.rebuilt = rebuilt_body(body, self.coordinator.replica, self.logs.kept.bases)
         if self.rebuilt is None:
             self.rebuilt, self.lacks_base = heads_in(body), True
         return open_body(self.rebuilt, len(self.rebuilt))
@@ -187,11 +190,17 @@ cdef class Append:
 
     cdef list new_versions(self):
         cdef Received* entry
-        cdef Change* change
         cdef list versions = []
         for entry in self.entries[:self.count]:
-            for change in self.changes[entry.first:entry.first + entry.count * entry.is_new]:
-                versions.append(version_from(change.key[:change.key_bytes], &change.row))
+            if entry.is_new:
+                versions += self.versions_of(entry)
+        return versions
+
+    cdef list versions_of(self, const Received* entry):
+        cdef Change* change
+        cdef list versions = []
+        for change in self.changes[entry.first:entry.first + entry.count]:
+            versions.append(version_from(change.key[:change.key_bytes], &change.row))
         return versions
 
     cdef int follow(self, object link) except -1:
@@ -235,6 +244,8 @@ cdef class Append:
             if entry.status == STORED or (entry.status == LOGGED and not entry.count
                                           and self.frame.header.flags & AT_ONCE):
                 leader.log.note_decided(entry.head.term)
+            elif entry.count and self.logs.slots.omits_bodies:
+                self.logs.kept.keep(&entry.head, self.versions_of(entry))
         answer.status, answer.since, answer.lease_left_ms = entry.status, entry.head.since, left_ms
         if entry.status != STORED and leader.log.may_have(entry.head.term, entry.head.index):
             answer.flags = MAY_HAVE
@@ -247,6 +258,19 @@ cdef class Append:
             return self.coordinator.replica.apply_changes(self.changes + entry.first, entry.count) != COLD
         except (StoreError, DamagedState):
             return False                   # the leader sends it again as a plain write, which reports this
+
+    cdef int store_cold(self, object link) except -1:
+        """Store the chosen entries that could not be applied at once, as soon as the disk allows. Waiting to
+        be told so would cost a distant leader a second round trip."""
+        cdef Header header = self.frame.header
+        cdef Received* entry
+        for entry in self.entries[:self.count]:
+            if entry.status == LOGGED and entry.count and entry.head.since == self.plan_of(entry).since:
+                versions = self.versions_of(entry)
+                header.hlc, header.since = max([version.hlc for version in versions]), entry.head.since
+                self.logs.kept.store(self.member, link, header, versions)
+            header.request += 1
+        return 0
 
     cdef void prefetch(self, Py_ssize_t first) noexcept:
         """Have the first key of each of the next entries come into the processor's cache."""

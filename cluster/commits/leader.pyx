@@ -6,7 +6,7 @@ Until an entry is chosen its versions are only *staged*: the leader's next comma
 does. So a replica's data holds only chosen entries, and repair may copy it in any order. A chosen entry is
 applied like any other write (requests/writes.pyx), which brings hints, read leases and moves along. Where the
 leader and one follower are a majority, that follower applies the entry as it logs it, and a command takes one
-round trip; otherwise it takes two.
+round trip; otherwise it takes two, and the second only names the entry (kept_entries.pyx).
 
 Many entries are in flight. A follower logs them without gaps, so an entry is chosen only after all before
 it, and proposers are answered in order. The entries that one batch of commands makes in the logs of several
@@ -28,9 +28,10 @@ Cowling, "Viewstamped Replication Revisited", 2012.
 from cluster.bus.headers cimport AppendedHeader
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPEND, APPENDED, APPLIED, AT_ONCE, GAP, HIGHER_TERM, LOGGED, MAY_HAVE, RECOVERED, STORED,
-    STRICT, UNCOUNTED, Frame, Header, complaint_in, make_frame, zero,
+    ACKNOWLEDGE, APPEND, APPENDED, APPLIED, APPLY, AT_ONCE, GAP, HIGHER_TERM, LOCAL_LOG, LOGGED, MAY_HAVE,
+    NOTHING, RECOVERED, STORED, STRICT, UNCOUNTED, Frame, Header, complaint_in, make_frame, zero,
 )
+from cluster.centre_relay.fanout cimport ask_replicas
 from cluster.commits.entries cimport BodyWriter, new_writer
 from cluster.commits.patched_entries cimport is_changed_value, patch_of, patched_body
 from cluster.leases.grants cimport held_ms, length_in
@@ -250,11 +251,13 @@ cdef class Leader:
         return 0
 
     cdef int add_patch(self, Entry entry, Version change) except -1:
-        """Make a patch for the Version that is staged next. Followers have its base only where they apply
-        entries as they log them, which they do if there are at most two."""
+        """Make a patch for the Version that is staged next. Followers have its base if they keep the entries
+        that they log, or apply them at once, which they do if there are at most two."""
         cdef Row row
         change.lend(&row)
-        if self.is_recovering or bits(self.voters) > 3 or self.env.monotonic_ms < self.whole_until_ms or (
+        if bits(self.voters) > 3 and not self.log.slots.omits_bodies:
+            return 0
+        if self.is_recovering or self.env.monotonic_ms < self.whole_until_ms or (
                 not is_changed_value(&row, self.log.slots.store.patched_bytes_min)):
             return 0
         patch = patch_of(change, self.staged.get(change.key), self.log.slots.store)
@@ -414,6 +417,8 @@ cdef class Entry(Course):
             acknowledgement.header.hlc, frame = request.hlc, &acknowledgement
         if frame.kind != ACKNOWLEDGE or not self.size:
             return 0
+        if frame.header.status == NOTHING:
+            return send_body(self, position)
         if self.phase < CHOSEN:            # the follower has applied it at once
             if request.result != OPEN or not self.exposed >> position & 1:
                 return 0
@@ -433,12 +438,13 @@ cdef class Entry(Course):
         if self.phase == STAGED or not self.voters & bit:
             return 0
         if status == GAP:
-            leader.whole_until_ms = leader.env.monotonic_ms + WHOLE_MS
+            leader.whole_until_ms = max(leader.whole_until_ms, end_of_whole_ms(self, position))
             if self.is_in_flight():
                 self.lacking |= bit
                 return leader.resend(position, self.head.index)
         if status == LOGGED or status == UNCOUNTED:
             self.logged |= bit
+            self.keeping |= bit
             self.counted |= bit if status == LOGGED else 0
             self.exposed |= bit
         elif not may_have and not self.logged & bit and (status == HIGHER_TERM or not self.is_resent):
@@ -511,6 +517,25 @@ cdef class Entry(Course):
             if self.phase < CHOSEN and not self.is_over:
                 self.request.tally.ask(bit)
         return 0
+
+    cdef uint32_t send_short(self, Request request, uint32_t positions) except? 0:
+        """Name the chosen entry to the followers that have confirmed it, and give its patches to the replicas
+        outside its log."""
+        cdef Leader leader = self.leader
+        cdef uint32_t named = positions & self.keeping, patched = positions & ~self.voters
+        if not (named or patched) or not leader.log.slots.omits_bodies or request.plan is not self.plan:
+            return positions
+        if self.phase < CHOSEN or named & ~self.logged:
+            leader.env.halt(f"entry {self.head.index} of log {self.head.group} is applied without its body, "
+                            f"although it is not chosen, or a follower has not confirmed it")
+        self.keeping &= ~named
+        if named:
+            ask_to_apply(self, named, b"")
+        if not patched or self.patches is None or leader.env.monotonic_ms < leader.whole_outside_until_ms:
+            return positions & ~named
+        ask_to_apply(self, patched, with_patches(body_of([self]), [self]))
+        self.patches = None
+        return positions & ~named & ~patched
 
     cdef int choose(self) except -1:
         cdef Leader leader = self.leader
@@ -652,10 +677,8 @@ cdef int send(list entries, bytes body) except -1:
     cdef Entry entry, first = entries[0]
     cdef Plan plan = first.plan
     cdef Roster roster = first.leader.roster
-    cdef uint32_t mine = 1 << plan.mine, asked = 0, bit
+    cdef uint32_t mine = 1 << plan.mine, asked = 0, applying = 0
     cdef int position
-    cdef bint at_once
-    cdef list frames = [None, None]
     for entry in entries:
         entry.request.tally.begin()
         entry.phase, entry.logged = SENT, 1 << entry.plan.mine
@@ -665,19 +688,35 @@ cdef int send(list entries, bytes body) except -1:
     if not first.need.met(asked & ~mine | first.counted):
         asked = first.voters
     cdef int urgent = urgent_follower(entries, asked & plan.near & ~mine)
+    asked &= first.voters & ~mine
     for position in range(plan.count):
-        if not (asked & first.voters & ~mine) >> position & 1:
-            continue
-        at_once = first.need.met(first.counted | 1 << position)
-        frames[at_once] = frames[at_once] or frame_for(
-            first, with_patches(body, entries) if at_once else body, at_once)
-        if roster.ask(plan.members[position], frames[at_once], urgent >= 0 and position != urgent):
-            for entry in entries:
-                bit = 1 << entry.plan.position(plan.members[position])
-                entry.exposed |= bit
-                entry.request.tally.ask(bit)
+        if asked >> position & 1 and first.need.met(first.counted | 1 << position):
+            applying |= 1 << position
+    if applying:
+        ask_to_log(entries, frame_for(first, with_patches(body, entries), True), applying, urgent)
+    if asked & ~applying:
+        if first.leader.log.slots.omits_bodies:
+            body = with_patches(body, entries)
+        ask_to_log(entries, frame_for(first, body, False), asked & ~applying, urgent)
     for entry in entries:
         entry.judge(entry.request)
+    return 0
+
+
+cdef int ask_to_log(list entries, bytes frame, uint32_t positions, int urgent) except -1:
+    """Send the frame of entries to followers, by their positions in the plan of the first."""
+    cdef Entry entry, first = entries[0]
+    cdef uint32_t later = 0 if urgent < 0 else positions & ~(1 << urgent), bit
+    cdef uint32_t sent = ask_replicas(first.leader.roster, first.plan, positions & ~later, frame, False)
+    cdef int position
+    if later:
+        sent |= ask_replicas(first.leader.roster, first.plan, later, frame, True)
+    for position in range(first.plan.count):
+        if sent >> position & 1:
+            for entry in entries:
+                bit = 1 << entry.plan.position(first.plan.members[position])
+                entry.exposed |= bit
+                entry.request.tally.ask(bit)
     return 0
 
 
@@ -702,6 +741,40 @@ cdef int urgent_follower(list entries, uint32_t followers) except -2:
                     first.plan.members[position], writes.env.monotonic_ms):
             found = position
     return found
+
+
+cdef int ask_to_apply(Entry entry, uint32_t positions, bytes body) except -1:
+    cdef Write request = entry.request
+    cdef Header header
+    zero(&header)
+    header.request, header.sent_hlc = request.id, entry.leader.env.clock.last
+    header.hlc, header.since = request.hlc, entry.plan.since
+    header.actor, header.annotation = entry.head.term, entry.head.index
+    header.flags = LOCAL_LOG * entry.leader.log.is_local
+    frame = make_frame(APPLY, &header, request.key, 2, body, len(body))
+    return request.tally.ask(ask_replicas(entry.leader.roster, entry.plan, positions, frame, False))
+
+
+cdef int send_body(Entry entry, int position) except -1:
+    """Send a chosen entry whole to a replica that does not keep it, or lacks the base of a patch."""
+    cdef Write request = entry.request
+    cdef uint32_t bit = 1 << position
+    if not entry.is_applying() or not request.tally.open & bit:
+        return 0
+    if not entry.voters & bit:
+        entry.leader.whole_outside_until_ms = end_of_whole_ms(entry, position)
+    request.tally.lose(bit)
+    if not request.is_blocked():
+        entry.leader.writes.send_to(request, bit, False)
+    return entry.judge(request)
+
+
+cdef uint64_t end_of_whole_ms(Entry entry, int position) except? 0:
+    """Return until when no patches are sent, since a replica could not use an entry. The patches that are on
+    their way to a distant one will fail, too, which takes as long to show as it did for this entry."""
+    cdef Environment env = entry.leader.env
+    cdef uint64_t lag_ms = 0 if entry.plan.near >> position & 1 else env.steady_ms() - entry.began_ms
+    return env.monotonic_ms + WHOLE_MS + lag_ms
 
 
 cdef list flush_records_in(Entry entry, bint looks_at_all):

@@ -1,5 +1,6 @@
 from cluster.bus.roster cimport Roster
 from cluster.bus.wire cimport Frame
+from cluster.commits.kept_entries cimport KeptEntries
 from cluster.commits.leader cimport Leader
 from cluster.commits.log cimport ReplicaLog, Slots
 from cluster.quorum.plan cimport Plan
@@ -11,6 +12,8 @@ cdef class CommitLogs(FrameHandler):
     cdef readonly Coordinator coordinator
     cdef Roster roster
     cdef Slots slots
+    cdef readonly KeptEntries kept
+    cdef readonly object readiness
     cdef readonly dict leaders             # group -> Leader, which has the ReplicaLog and the Election
     cdef list by_group                     # the same, with None for the logs that were never used
     cdef dict notices                      # see Leader

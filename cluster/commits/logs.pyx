@@ -4,13 +4,14 @@ A partition has one log over all its replicas. If these lie in several data cent
 more for commands at LOCAL_QUORUM, so that those neither wait for the distance nor need the other side. The
 effects of different logs merge like any concurrent writes.
 
-A log has a leader only while it is used (election.py). Without commands a replica calls an election in four
+A log has no leader until it is used (election.py). Without commands a replica calls an election in five
 cases:
 
     entries are left in its log     the leader has gone, and the purge of tombstones waits for them
     it has forgotten its promises   it may vote again only after it has seen an entry complete
     the partition moves             the new replicas must know the highest term before the old ones leave
     the log goes out of use         its commands use the other log now, which waits (`awaited_election`)
+    commands are to be expected     the majority is far away, and other logs are in use (readiness.py)
 """
 
 from struct import Struct
@@ -18,7 +19,7 @@ from struct import Struct
 from cluster.bus.headers cimport AppendedHeader, VoteHeader, take_header
 from cluster.bus.roster cimport has_local_log, is_logged_level
 from cluster.bus.transfer cimport transfer_ms
-from cluster.bus.wire cimport APPEND, APPENDED, COMPLETED, DISK_FULL, LOCAL_LOG, VOTE
+from cluster.bus.wire cimport APPEND, APPENDED, APPLY, COMPLETED, DISK_FULL, LOCAL_LOG, VOTE
 from cluster.commits.follower cimport receive_entries
 from cluster.commits.leader cimport Entry
 from cluster.commits.log cimport group_of, member_in
@@ -34,6 +35,7 @@ from cluster.commits.fence import Fence
 from cluster.commits.full_disks import FullDisks
 from cluster.commits.log import read_terms
 from cluster.commits.local_logs import LocalLogs
+from cluster.commits.readiness import Readiness
 from cluster.commits.voter import Voter
 from cluster.commits.votes import Role
 from cluster.errors import StoreError
@@ -61,6 +63,7 @@ cdef class CommitLogs(FrameHandler):
         coordinator.leases.renewals.on_notices = self.receive_notices
         coordinator.leases.fence = Fence(self)
         self.full_disks = FullDisks(coordinator, self.leaders)
+        self.kept, self.readiness = KeptEntries(coordinator), Readiness(self)
 
     def use_plans(self, list plans, bint has_lost_disk):
         """Go by these plans. A leader that was elected under another one finishes its entries and resigns.
@@ -89,6 +92,10 @@ cdef class CommitLogs(FrameHandler):
                 self.watched.setdefault(group, None)
             if leader.leads() and leader.plan.since != plan.since:
                 leader.drain()
+
+    def omit_bodies(self, bint is_allowed):
+        """Say whether all members take APPLY frames and the status SAME. Precondition: it has plans."""
+        self.slots.omits_bodies = self.coordinator.reads.offers_values = is_allowed
 
     cpdef Leader leader_for(self, Plan plan, int level):
         """Return this node's Leader, elected or not, of the log that commands at a level use.
@@ -185,6 +192,8 @@ cdef class CommitLogs(FrameHandler):
             self.sweep_ms = now_ms + SWEEP_MS
             self.send_notices()
             self.slots.clear()
+            self.kept.forget_old()
+            self.readiness.tick()
             self.find_abandoned(now_ms)
             self.local_logs.save()
             self.coordinator.leases.fence.forget_old()
@@ -278,6 +287,8 @@ cdef class CommitLogs(FrameHandler):
             return 0
         if frame.kind == APPEND:
             return receive_entries(self, member, link, frame)
+        if frame.kind == APPLY:
+            return self.kept.receive(member, link, frame)
         if frame.kind == APPENDED:
             return self.receive_answers(member, frame[0])
         plan = self.roster.plan_of(frame.key)

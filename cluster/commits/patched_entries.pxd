@@ -11,7 +11,7 @@ cdef enum:
 cdef bytes patch_of(Version change, Version staged, Store store)
 cdef bytes patched_body(bytes body, list patches)
 cdef bytes heads_in(Span patched)
-cdef bytes rebuilt_body(Span patched, Replica replica)
+cdef bytes rebuilt_body(Span patched, Replica replica, dict bases)
 cdef size_t find_quotations(bytes body, size_t bytes_min, Buffer* found) except? 0
 
 

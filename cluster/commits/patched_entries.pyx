@@ -5,8 +5,9 @@
 
 The literals and the results of the patches, in order, are the whole body (entries.pyx), which has the first
 `size`. A literal ends with the key of the value that follows. The base of its patch is what the follower has
-stored of that key, and both its dot and the patch's checksum must be right. Replicas may hold different bytes
-under one dot, and values that contain CRCs of their own may differ with equal checksums.
+kept (kept_entries.pyx) or stored of that key, and both its dot and the patch's checksum must be right.
+Replicas may hold different bytes under one dot, and values that contain CRCs of their own may differ with
+equal checksums.
 
 A follower rebuilds the whole body before it does anything else. So slots, votes and all that follows know
 nothing of patches. If a base is different, or not in memory, the follower answers GAP to the entries that
@@ -85,8 +86,9 @@ cdef bytes heads_in(Span patched):
     return (<const char*>heads.at)[:heads.end - heads.at]
 
 
-cdef bytes rebuilt_body(Span patched, Replica replica):
-    """Return the whole body, or None if the replica lacks a base. Raises Malformed."""
+cdef bytes rebuilt_body(Span patched, Replica replica, dict bases):
+    """Return the whole body, or None if a base is missing. `bases` has the Versions, by stored key, that the
+    replica has logged and not applied. Raises Malformed."""
     cdef Input source = behind_format(patched), literal, patch
     pass_text(&source, &literal)
     cdef uint64_t left = take_number(&source), key_bytes, size
@@ -110,17 +112,20 @@ cdef bytes rebuilt_body(Span patched, Replica replica):
         pass_text(&source, &patch)
         if size > left:
             raise Malformed("a patched value is longer than its entries")
-        if not rebuild_value(replica, Span(at - key_bytes, key_bytes), patch, at, size):
+        if not rebuild_value(replica, bases, Span(at - key_bytes, key_bytes), patch, at, size):
             return None
         at, left = at + size, left - size
 
 
-cdef bint rebuild_value(Replica replica, Span key, Input patch, char* out, size_t size) except -1:
+cdef bint rebuild_value(Replica replica, dict bases, Span key, Input patch, char* out, size_t size) except -1:
     cdef Row base
     cdef Dot dot
+    cdef Version kept = bases.get(key.at[:key.size]) if bases else None
     take_dot(&patch, &dot)
     try:
-        if replica.read(key.at, key.size, &base) != FOUND or base.hlc != dot.hlc or base.actor != dot.actor:
+        if kept is not None and kept.hlc == dot.hlc and kept.actor == dot.actor:
+            kept.lend(&base)
+        elif replica.read(key.at, key.size, &base) != FOUND or base.hlc != dot.hlc or base.actor != dot.actor:
             return False
     except StoreError:
         return False

@@ -14,12 +14,13 @@ from functools import partial
 from cluster.bus.headers cimport WriteHeader, clear_header, take_header
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, DRIFTED, EXECUTE, HINT, HINTED, INSISTS, INTENT,
-    LAST_ROUND, MISSED, NOTHING, QUIET, READ, REFUSED, REPLY, STALE, SUPERSEDED, SWEEP, TOMBSTONE, VERSION,
-    WRITE, Header, make_frame, row_in, versions_in, zero,
+    LAST_ROUND, MISSED, NOTHING, QUIET, READ, REFUSED, REPLY, SAME, STALE, SUPERSEDED, SWEEP, TOMBSTONE,
+    VERSION, WRITE, Header, make_frame, row_in, versions_in, zero,
 )
 from cluster.errors import StoreError
 from cluster.leases.grants cimport ANYBODY
 from cluster.leases.leases cimport Round
+from cluster.requests.known_values cimport is_offered
 from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.row cimport Row, newest_in
@@ -199,6 +200,8 @@ cdef class Answers:
         header.hlc, header.actor = row.hlc, row.actor
         header.deadline_ms, header.annotation = row.deadline_ms, row.annotation
         header.flags |= TOMBSTONE if row.tombstone else 0
+        if frame.header.hlc and is_offered(&frame.header, &row):
+            header.status, row.value_bytes = SAME, 0
         return self.env.answer(link, make_frame(
             VERSION, &header, b"", 0, row.value, row.value_bytes))
 

@@ -15,9 +15,9 @@ from contextlib import suppress
 from cluster.bus.results cimport OPEN
 from cluster.bus.silence cimport MEMBERS_MAX
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPEND, APPENDED, BUNDLE, COMPARE, COMPARED, COMPLETED, CONSULT, CONSULTED, DISK_FULL,
-    EXECUTE, FORWARD, GAPS, GAPS_ARE, GRANTED, LEASE, LOAD, NOT_BEGUN, OUTCOME, READ, REPLY, STANDING,
-    VERSION, VOTE, VOTED, WRITE, RELAYED, RELAY_REPORT, check_frame, take_frame,
+    ACKNOWLEDGE, APPEND, APPENDED, APPLY, BUNDLE, COMPARE, COMPARED, COMPLETED, CONSULT, CONSULTED,
+    DISK_FULL, EXECUTE, FORWARD, GAPS, GAPS_ARE, GRANTED, LEASE, LOAD, NOT_BEGUN, OUTCOME, READ, REPLY,
+    STANDING, VERSION, VOTE, VOTED, WRITE, RELAYED, RELAY_REPORT, check_frame, take_frame,
 )
 from cluster.bus.work cimport NO_WORK
 from cluster.leases.gaps cimport Gaps
@@ -229,7 +229,7 @@ cdef class Coordinator:
         if kind == ACKNOWLEDGE or kind == VERSION or kind == OUTCOME or kind == REPLY or kind == CONSULTED:
             self.roster.silence.answered(member)
             return self.requests.receive(member, frame)
-        if kind in (WRITE, FORWARD, APPEND, BUNDLE) and self.standings is not None:
+        if kind in (WRITE, FORWARD, APPEND, APPLY, BUNDLE) and self.standings is not None:
             (<WriteCounter>self.standings).frames[member] += 1
         if kind == APPEND or kind == APPENDED or kind == COMPLETED or kind == VOTE or kind == VOTED:
             if kind == VOTED or kind == APPENDED:
@@ -260,6 +260,8 @@ cdef class Coordinator:
             return self.answers.refuse_plan(member, link, frame)
         if kind == FORWARD:
             return self.blind.receive_forward(member, link, frame)
+        if kind == APPLY:
+            return self.logs.receive(member, link, frame)
         if kind == EXECUTE:
             return self.remote.receive_command(member, link, frame)
         if kind == COMPARE or kind == COMPARED:

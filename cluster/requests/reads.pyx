@@ -20,13 +20,14 @@ cimport cython
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
 from cluster.bus.roster cimport has_local_log
 from cluster.bus.wire cimport (
-    HINTED, INTENT, NOTHING, READ, REFUSED, SOLE, VERSION, Frame, Header, complaint_in, make_frame, row_in,
-    version_frame, zero,
+    HINTED, INTENT, NOTHING, READ, REFUSED, SAME, SOLE, VERSION, Frame, Header, complaint_in, make_frame,
+    row_in, version_frame, zero,
 )
 from cluster.errors import StoreError
 from cluster.quorum.need cimport Need
 from cluster.quorum.plan cimport readable
 from cluster.quorum.tally cimport Tally
+from cluster.requests.known_values cimport offer_value, take_offered
 from cluster.requests.request cimport database_in
 from cluster.storage.replica cimport COLD, TAKEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
@@ -264,16 +265,17 @@ cdef class Reads(Course):
         cdef uint32_t bit
         cdef int i
         request.asked |= positions
+        if plan.mine >= 0 and positions >> plan.mine & 1:
+            self.read_mine(request)
         for i in range(plan.count):
             bit = 1 << i
-            if not positions & bit:
-                continue
-            if i == plan.mine:
-                self.read_mine(request)
+            if not positions & bit or i == plan.mine:
                 continue
             if frame is None:
                 zero(&header)
                 header.request, header.sent_hlc = request.id, self.clock.last
+                if positions & ~plan.near and request.flags & INTENT and self.offers_values:
+                    offer_value(request, &header)
                 header.since = plan.since
                 header.flags = request.flags & INTENT if self.leases.wanted else 0
                 if header.flags & INTENT and not has_local_log(plan, request.level):
@@ -343,6 +345,8 @@ cdef class Reads(Course):
                 request.text = complaint_in(frame)
         else:
             row_in(frame, &row)
+            if frame.header.status == SAME:
+                take_offered(request, &row)
             self.take_version(request, position, frame.header.status != NOTHING, &row)
         return self.judge(request)
 

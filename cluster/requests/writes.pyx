@@ -252,6 +252,8 @@ cdef class Writes(Course):
         """Send it to the other replicas among these that are alive."""
         cdef Plan plan = request.plan
         positions &= self.roster.living(plan) & ~(1 << plan.mine if plan.mine >= 0 else 0)
+        if positions and request.owner == LOGGED_STAMP:
+            positions = request.course.send_short(request, positions)
         if positions:
             request.tally.ask(ask_replicas(self.roster, plan, positions, self.frame_of(request, 0), is_spare))
         return 0 if request.exposure == FINAL else request.note_sent(request.tally.open)

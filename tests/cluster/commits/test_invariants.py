@@ -265,8 +265,8 @@ def test_no_status_or_flag_of_a_frame_breaks_an_invariant(tmp_path, count):
     with closing(FaultyNodes(tmp_path, count)) as nodes:
         def arrive(source, target, frame):
             _, kind, header, key, body = split_frame(frame)
-            if kind in "aAbFOTVWwXY" and random.random() < 0.1:
-                header |= random.choice(({"status": random.randrange(10)}, {"flags": random.randrange(256)}))
+            if kind in "aAbdFOTVWwXY" and random.random() < 0.1:
+                header |= random.choice(({"status": random.randrange(11)}, {"flags": random.randrange(256)}))
             with suppress(BadFrame):
                 FaultyNodes.arrive(nodes, source, target, frame_of(kind, key, body, **header))
 

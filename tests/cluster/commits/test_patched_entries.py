@@ -67,10 +67,10 @@ def test_nothing_is_patched_below_cluster_version_3(tmp_path, monkeypatch):
     nodes.close()
 
 
-def test_five_replicas_get_whole_entries_and_log_patches(tmp_path):
+def test_five_replicas_get_and_log_patches(tmp_path):
     nodes = made(tmp_path, 5)
     sent, logged = costs(nodes, "APPEND key line")
-    assert sent > 4 * len(TEXT) and logged < len(TEXT) // 8 and TEXT + b"line" in stored(nodes)
+    assert max(sent, logged) < len(TEXT) // 8 and TEXT + b"line" in stored(nodes)
     nodes.close()
 
 

@@ -15,7 +15,7 @@ from tests.sim.transactions.canaries import CANARIES, versions_in
 
 TEN, ONE = transfer("a", "b", 10), transfer("b", "c", 1)
 NEITHER, ONLY_TEN, ONLY_ONE, BOTH = (100, 100, 100), (90, 110, 100), (100, 99, 101), (90, 109, 101)
-APPEND, APPLY = "a", "T"                   # kinds of frames
+APPEND, APPLY = "a", "dT"                  # kinds of frames
 ELECTION = "abvw"
 
 
@@ -55,7 +55,7 @@ class Nodes(FaultyNodes):
 
     def log_only_at(self, followers, leader, command):
         """Begin a command whose entry reaches only these followers, none of which is told to apply it."""
-        self.lose_frames(lambda frame: frame.source == leader and (frame.kind == APPLY or (
+        self.lose_frames(lambda frame: frame.source == leader and (frame.kind in APPLY or (
             frame.kind == APPEND and versions_in(frame.body) and frame.target not in followers)))
         pending = self.begin(leader, command)
         self.wait_until(lambda: any(one.log.count and one.queue for one in self[leader].leaders))
@@ -160,7 +160,7 @@ def the_log_of_the_latest_term_wins(nodes):
     nodes.split([2, 3, 4])
     nodes.log_only_at([], 2, ONE)
     nodes.split([0, 1, 3])
-    nodes.lose_frames(lambda frame: frame.kind == APPLY)
+    nodes.lose_frames(lambda frame: frame.kind in APPLY)
     nodes.begin(0, "MGET {t}a {t}b")
     nodes.wait_until(lambda: nodes.value(0, b"{t}a") == b"90")
     nodes.split([2, 3, 4])
@@ -180,7 +180,7 @@ def entries_and_promises_outlast_a_restart(nodes):
 
 def a_quorum_read_finds_what_was_acknowledged(nodes):
     """TEN is chosen, but only the leader has applied it."""
-    nodes.lose_frames(lambda frame: frame.kind == APPLY)
+    nodes.lose_frames(lambda frame: frame.kind in APPLY)
     pending = nodes.begin(0, TEN)
     nodes.split([1, 2, 3, 4])
     reply = nodes.finish(pending)
@@ -211,6 +211,26 @@ def an_entry_is_applied_whole(nodes):
     nodes.wait_for_empty_logs()
     nodes.split([1, 2, 3, 4])
     assert nodes.ask(1, "MGET {t}a {t}b") == [b"90", b"110"]
+
+
+def only_the_entry_that_is_named_is_applied(nodes):
+    """Node 4 has logged ONE, which is never chosen, when it is told to apply TEN."""
+    nodes.lose_frames(lambda frame: frame.kind in APPLY and frame.target == 4)
+    assert nodes.ask(0, TEN) == b"OK"
+    late = nodes.lost[:]
+    nodes.log_only_at([4], 0, ONE)
+    nodes.deliver_late(late)
+    assert [nodes.value(4, key) for key in (b"{t}a", b"{t}c")] == [b"90", b"100"]
+
+
+def followers_that_no_longer_keep_an_entry_get_its_body(nodes):
+    pending = nodes.log_only_at([1, 2], 0, TEN)
+    for number in (1, 2):
+        nodes.restart(number)
+    nodes.lose_frames(lambda frame: frame.kind in "Mv" or frame.target > 2)    # nothing else brings it
+    nodes.deliver_late([frame for frame in nodes.lost if frame[1] <= 2])
+    assert [nodes.value(number, b"{t}a") for number in range(3)] == [b"90"] * 3
+    assert nodes.finish(pending) == b"OK"
 
 
 def a_promise_outlasts_a_restart_before_the_first_entry_of_its_term(nodes):
@@ -259,6 +279,8 @@ HISTORIES = [
     (a_read_does_not_show_staged_records_that_are_dropped_later, "early-read", (3,)),
     (a_command_builds_on_the_entries_in_flight, "unstaged", (3,)),
     (an_entry_is_applied_whole, "partial-apply", (5,)),
+    (only_the_entry_that_is_named_is_applied, "other-entry", (5,)),
+    (followers_that_no_longer_keep_an_entry_get_its_body, "lost-body", (5,)),
     (a_promise_outlasts_a_restart_before_the_first_entry_of_its_term, "lost-promise", (3,)),
     (a_new_leader_whose_clock_is_behind_overwrites_earlier_terms, "wall-clock", (3,)),
 ]

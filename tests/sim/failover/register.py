@@ -39,7 +39,7 @@ def register(seed, layout=None):
         ambush = options.ambushes[0]._replace(at_ms=at_ms, frames=random.choice((b"a", b"a", b"O", b"W")))
         return replace(options, ambushes=(ambush,))
     faults = [fault._replace(at_ms=random.randint(FIRST_MS, HEAL_MS - 400)) for fault in options.schedule[:2]]
-    ambushes = [ambush._replace(at_ms=at_ms + 200 * number, frames=random.choice((b"a", b"aT", b"O", b"W")))
+    ambushes = [ambush._replace(at_ms=at_ms + 200 * number, frames=random.choice((b"a", b"adT", b"O", b"W")))
                 for number, ambush in enumerate(options.ambushes[:2])]
     moves = tuple((FIRST_MS + 400 * number + random.randint(0, 200), aim)
                   for number, (_, aim) in enumerate(options.moves))

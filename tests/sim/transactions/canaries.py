@@ -14,11 +14,22 @@
     early-read       a forwarded MGET does not wait for the entries whose staged records it has read
     unstaged         a leader's commands do not see its staged records
     partial-apply    a follower that is told to apply an entry leaves out the last of its records
+    other-entry      a follower that is told to apply an entry applies the last one that it has logged
+    lost-body        a follower's answer that it no longer keeps an entry counts as an acknowledgement
     lost-promise     a restart forgets a promised term in which no entry was accepted
     wall-clock       the dots that followers get are never ahead of the leader's wall clock
 """
 
-from cluster.bus.wire import APPLIED, HIGHER_TERM, LOGGED, QUIET, TOMBSTONE, frame_of, split_frame
+from cluster.bus.wire import (
+    APPLIED,
+    HIGHER_TERM,
+    LOGGED,
+    NOTHING,
+    QUIET,
+    TOMBSTONE,
+    frame_of,
+    split_frame,
+)
 from cluster.commits.entries import join_entries, split_entries, tail_versions
 from cluster.commits.log import TERMS, TERMS_PREFIX
 from cluster.commits.logs import NOTICE, CommitLogs
@@ -129,7 +140,7 @@ class NoLog(Honest, canaries.Offhand):
 
 class EarlyReply(Honest):
     def sends(self, node, member, frame):
-        if frame[8:9] == b"T":
+        if frame[8:9] in b"dT":
             header = split_frame(frame)[2]
             node.deliver(node.coordinator.receive_bytes, member, None, frame_of(
                 "A", request=header["request"], hlc=header["hlc"], since=header["since"], status=APPLIED))
@@ -160,8 +171,35 @@ class Unstaged(Honest):
 class PartialApply(Rewriting):
     kind = "T"
 
+    def tampers(self, node, member, link, frame):
+        for kept in node.whole.logs.kept.entries.values() if frame[8:9] == b"d" else ():
+            kept.versions[-1] = kept.versions[0]
+            node.whole.logs.kept.bases.clear()
+        return super().tampers(node, member, link, frame)
+
     def rewrite(self, header, body):
         return body.rpartition(FRAME_START)[0] or body     # each record is a frame of its own
+
+
+class OtherEntry(Honest):
+    def tampers(self, node, member, link, frame):
+        if frame[8:9] != b"d":
+            return False
+        _, kind, header, key, body = split_frame(frame)
+        for _, term, index in node.whole.logs.kept.entries:
+            if term == header["actor"]:
+                header["annotation"] = index
+        node.coordinator.receive_bytes(member, link, frame_of(kind, key, body, **header))
+        return True
+
+
+class LostBody(Rewriting):
+    kind = "A"
+
+    def rewrite(self, header, body):
+        if header["status"] == NOTHING:
+            header["status"] = APPLIED
+        return body
 
 
 class LostPromise(Honest):
@@ -196,4 +234,5 @@ CANARIES = {"": Honest, "hidden-entries": HiddenEntries, "own-log": OwnLog, "low
             "gap": Gap, "no-lease": NoLease, "early-apply": EarlyApply, "lost-disk": LostDisk,
             "unsettled-move": UnsettledMove, "one-centre": OneCentre, "no-log": NoLog,
             "early-reply": EarlyReply, "early-read": EarlyRead, "unstaged": Unstaged,
-            "partial-apply": PartialApply, "lost-promise": LostPromise, "wall-clock": WallClock}
+            "partial-apply": PartialApply, "lost-promise": LostPromise, "wall-clock": WallClock,
+            "other-entry": OtherEntry, "lost-body": LostBody}

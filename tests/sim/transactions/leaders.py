@@ -26,7 +26,7 @@ class Ambush(NamedTuple):
     kind: str
     delay_ms: float                        # after the entry has left
     duration_ms: int
-    frames: bytes = b"aT"                  # the kinds that it waits for: APPEND, and BUNDLE to apply an entry
+    frames: bytes = b"adT"                 # the kinds that it waits for: those that log and apply an entry
 
 
 def lost_entry(at_ms):
@@ -36,7 +36,7 @@ def lost_entry(at_ms):
 
 def uninformed_successor(at_ms):
     """The leader is cut off when it alone has applied an entry that the next in line has never got."""
-    return Ambush(at_ms, "successors", 0, 800, b"a"), Ambush(at_ms + 0.1, "isolate", 0, 800, b"T")
+    return Ambush(at_ms, "successors", 0, 800, b"a"), Ambush(at_ms + 0.1, "isolate", 0, 800, b"dT")
 
 
 class Leaders:

@@ -52,6 +52,7 @@ def test_a_history_is_strictly_serializable(layout):
     ("no-lease", "three", twice("link"), {"break_ms": (10, 20), "clients": 8}),
     ("gap", "three", [one for at_ms in MOMENTS_MS for one in lost_entry(at_ms)], {}),
     ("hidden-entries", "five", [one for at_ms in MOMENTS_MS for one in uninformed_successor(at_ms)], {}),
+    ("other-entry", "five", twice("isolate"), {"bursts": (3,)}),
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_a_canary_is_caught(search, canary, layout, ambushes, changes):
     search.catch_alone(lambda seed: staged(seed, layout, ambushes, **changes), canary)

@@ -7,7 +7,8 @@ Their number is fixed when a cluster is founded (Dynamo's third strategy: partit
 fixed for good; only who owns them changes). Membership data is then a short table instead of a set
 of ranges, and a partition moves as a whole. It is a power of two, so that every partition has the
 same number of slots; contiguous, so that CLUSTER SLOTS stays short. More partitions make finer
-shares (a member holds whole partitions) and longer tables: 256 suit up to about 50 members.
+shares (a member holds whole partitions) and longer tables.
+benchmarks/elastic/balance.py measures how fine.
 
 Source: DeCandia et al., "Dynamo: Amazon's Highly Available Key-value Store", 2007, section 6.2.
 """
@@ -16,6 +17,8 @@ from cluster.placement.keys import SLOTS
 
 SLOT_BITS = SLOTS.bit_length() - 1
 PARTITIONS_DEFAULT = 256
+ADVISED_PER_NODE = 20
+FEW_PER_NODE = 8               # with fewer, the shares of nodes differ noticeably
 
 
 def check_partitions(partitions):
@@ -23,6 +26,11 @@ def check_partitions(partitions):
     if not 1 <= partitions <= SLOTS or partitions & (partitions - 1):
         raise ValueError(
             f"the number of partitions is a power of two, 1 to {SLOTS}, not {partitions}")
+
+
+def advised_partitions(nodes):
+    """Return the number of partitions for a cluster that may grow to so many nodes."""
+    return min(SLOTS, max(PARTITIONS_DEFAULT, 1 << (ADVISED_PER_NODE * nodes - 1).bit_length()))
 
 
 def partition_of(slot, partitions=PARTITIONS_DEFAULT):

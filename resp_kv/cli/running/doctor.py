@@ -22,7 +22,7 @@ from resp_kv.cli.running.imports import stopped_imports
 from resp_kv.cli.running.layouts import for_layout
 from resp_kv.cli.running.mixed_use import of_mixed_use
 from resp_kv.cli.running.one_redis import SETTINGS, of_whole_databases, whole_databases
-from resp_kv.cli.running.placement import of_placement
+from resp_kv.cli.running.placement import for_partitions, of_placement
 from resp_kv.cli.running.status import ASK_S, ATTENTION, complaints, look
 from resp_kv.cli.running.upgrade import next_step
 from resp_kv.cli.running.users import of_users
@@ -62,6 +62,7 @@ def doctor(at, password, as_json):
         recommendations += for_keys_across_slots(nodes, sight.adviser)
         recommendations += for_transfers(nodes)
         recommendations += for_layout(sight, [node["settings"] for node in nodes])
+        recommendations += for_partitions(sight)
         recommendations += [advice for told in sight.told.items() for advice in advice_about_damage(*told)]
         recommendations += filter(None, [next_step(sight.told, sight.adviser)])
         differing, unchecked = of_users(sight, nodes, password)

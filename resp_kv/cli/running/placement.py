@@ -7,6 +7,8 @@ from typing import Any
 
 from cluster.placement.copies import shown as shown_copies
 from cluster.placement.databases import shown as shown_databases
+from cluster.placement.member import IN
+from cluster.placement.partitions import FEW_PER_NODE, advised_partitions
 from cluster.quorum.levels import LOCAL, code_of
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.running.advice import ASK_S, Adviser
@@ -32,6 +34,25 @@ def of_placement(sight: Sight, settings: Sequence[Mapping[str, str]]) -> tuple[l
                    for each in settings for name in ("read-consistency", "write-consistency"))
     more, recommendations = of_data_centres(placed, machines, is_local, adviser)
     return findings + more, recommendations
+
+
+def for_partitions(sight: Sight) -> Iterator[str]:
+    """Recommend more partitions if they are too few to divide a spread database evenly. Data centres with
+    their own copies each divide all of it."""
+    topology = sight.adviser.topology
+    if "partitions" not in topology or any("cluster_standalone" in info for info in sight.told.values()):
+        return
+    partitions, replication = topology["partitions"], topology["replication"]
+    dcs = Counter(member["dc"] for member in topology["members"] if member["standing"] == IN)
+    groups = ([(dcs[dc], copies) for dc, copies in replication.items()] if isinstance(replication, dict)
+              else [(dcs.total(), replication)])
+    nodes, copies = max([group for group in groups if group[0] > group[1]], default=(0, 0))
+    if partitions < FEW_PER_NODE * nodes:
+        yield (f"{partitions} partitions are too few to balance {nodes} nodes: one partition is "
+               f"{ceil(100 * nodes / (partitions * copies))} % of a node's data. Their number is fixed, so "
+               "grow with larger machines, or start a new cluster with cluster-partitions "
+               f"{advised_partitions(nodes)} or more, and copy the data: resp-kv import "
+               f"redis://{sight.adviser.at} --to redis://NEW:PORT")
 
 
 def of_standalone(databases: Sequence[Mapping[str, Any]], adviser: Adviser) -> Iterator[str]:

@@ -122,6 +122,11 @@ class LocalMember:
         document, me = self.membership.document, self.membership.index
         return [] if document is None else [member for member in document.present if member != me]
 
+    def counted_others(self) -> list[int]:
+        """Return the others that count for a majority: all but those that were declared dead and are down."""
+        return [member for member in self.others()
+                if member not in self.membership.document.dead or self.coordinator.roster.is_alive(member)]
+
     def is_connected(self, member: int) -> bool:
         return member in self.outgoing
 

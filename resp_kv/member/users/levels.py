@@ -85,7 +85,7 @@ class SharedLevels(PeerProtocol):
                 self.told.add(member)
 
     def share_equal(self, own: Values) -> None:
-        reports = [self.reports.get(member, {}) for member in self.local.others()]
+        reports = [self.reports.get(member, {}) for member in self.local.counted_others()]
         entries = {key: Entry(EARLIEST_MS, rules) for key, rules in own.items()
                    if self.is_founder or all(report.get(key) == rules for report in reports)}
         if entries:

@@ -47,7 +47,7 @@ class UserQuorum:
         Deleting users needs no quorum."""
         reached = self.shortfalls.get(client.id)
         if reached and not (only_deletes and self.shared.user_set.is_settled):
-            raise CommandError(f"NOQUORUM this node reaches {reached} of {len(self.local.others()) + 1} "
+            raise CommandError(f"NOQUORUM this node reaches {reached} of {len(self.members_to_ask()) + 1} "
                                "nodes, which are too few to change users; nothing was changed")
 
     def confirm(self, client: Any, *, saved: bool) -> Generator[int, None, None]:
@@ -73,5 +73,5 @@ class UserQuorum:
             raise CommandError("ERR done on this node, but before it had caught up with others; repeat it")
 
     def members_to_ask(self) -> list[int]:
-        others, group = list(self.local.others()), self.node.processes
+        others, group = list(self.local.counted_others()), self.node.processes
         return [] if group is not None and set(others) <= set(group.members()) else others

@@ -274,7 +274,7 @@ class SharedUsers(PeerProtocol):
     def look_at_progress(self, *, is_overdue: bool = False) -> None:
         if self.node.cluster is None or (self.has_caught_up and self.user_set.is_settled):
             return
-        others = self.local.others()
+        others = self.local.counted_others()
         unheard = [member for member in others if member not in self.heard]
         has_majority = 2 * len(unheard) <= len(others)
         if not (self.has_caught_up or is_overdue or has_heard_enough(self.local, self.heard)):
@@ -297,8 +297,9 @@ class SharedUsers(PeerProtocol):
 
 def has_heard_enough(local: Any, heard: Container[int]) -> bool:
     """Return whether these members make a majority with this one, and include all that it can connect to."""
-    unheard = [member for member in local.others() if member not in heard]
-    return 2 * len(unheard) <= len(local.others()) and not any(map(local.host.is_reachable, unheard))
+    others = local.counted_others()
+    unheard = [member for member in others if member not in heard]
+    return 2 * len(unheard) <= len(others) and not any(map(local.host.is_reachable, unheard))
 
 
 def listed(names: list[str]) -> str:

@@ -199,11 +199,12 @@ class UserSharing(PeerProtocol):
         return Offer(self.is_new, users)
 
     def obstacle(self) -> Obstacle | None:
-        return obstacle_among(self.own_offer(), {one: self.offers.get(one) for one in self.local.others()})
+        offers = {member: self.offers.get(member) for member in self.local.counted_others()}
+        return obstacle_among(self.own_offer(), offers)
 
     def advance(self) -> None:
         """Propose, begin or let the clients in, if it is time for that."""
-        is_first = all(self.local.membership.index < member for member in self.local.others())
+        is_first = all(self.local.membership.index < member for member in self.local.counted_others())
         if is_first and self.is_wanted and self.is_allowed and self.obstacle() is None:
             self.propose()
             return
@@ -212,7 +213,7 @@ class UserSharing(PeerProtocol):
             self.let_clients_in()
 
     def propose(self) -> None:
-        others = self.local.others()
+        others = self.local.counted_others()
         offers = [self.own_offer(), *[self.offers[member] for member in others]]
         best = max((offer.users for offer in offers if offer.users), key=lambda users: users.rank)
         if self.proposal is None or self.proposal.values != best.values:

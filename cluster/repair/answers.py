@@ -171,10 +171,11 @@ class Answers:
                             encode_records(gather.missing(), gather.parcel))
 
     def fetch(self, question):
-        since_hlc, start, end, of_keys = decode_fetch(question.content, question.part.bounds)
+        since_hlc, start, end, of_keys, known = decode_fetch(question.content, question.part.bounds)
         question.is_partial = question.message.status == REFILLING and has_lost(
             self.repairer.store, start, end)
-        gather = records_since(question.part.line_hlc, since_hlc, start, end, of_keys, question.is_partial)
+        gather = records_since(question.part.line_hlc, since_hlc, start, end, of_keys, question.is_partial,
+                               known)
         self.repairer.env.walk(gather, lambda _: self.fetched(question, gather))
 
     def fetched(self, question, gather):

@@ -354,7 +354,8 @@ class Repairer:
     def begin(self, part):
         members = part.others
         if part.refilling:
-            members = self.sources_of(part)
+            members = self.with_near_source(part, self.sources_of(part))
+        members = part.near_first(members)
         alive = [member for member in members if self.coordinator.roster.is_alive(member)]
         missing = [member for member in members if member not in alive]
         self.rounds += 1
@@ -371,6 +372,14 @@ class Repairer:
         groups = [groups[(first + at) % len(groups)] for at in range(len(groups))]
         is_alive = self.coordinator.roster.is_alive
         return next((group for group in groups if all(map(is_alive, group))), groups[-1])
+
+    def with_near_source(self, part, sources):
+        """Add a replica of this data centre to sources that are all elsewhere. They are met all the same."""
+        if any(map(part.is_near, sources)) or not part.waits_for_near:
+            return sources
+        near = [member for member in part.where.readable if member != part.me and part.is_near(member)
+                and member not in self.dead and self.coordinator.roster.is_alive(member)]
+        return near[:1] + sources
 
     def given_up(self):
         """Return the members that a replica which has lost data does not wait for."""
@@ -397,6 +406,8 @@ class Repairer:
             part.due_ms = now_ms
         elif ended.error is None and ended.leaves_proof:
             part.insists, part.due_ms = True, now_ms + RETRY_MS
+        elif ended.spares_far:
+            part.due_ms = now_ms + COMING_RETRY_MS * part.near_failures
         elif ended.error is not None and (part.comes or is_early_refill(part)):
             part.due_ms = now_ms + COMING_RETRY_MS
         elif ended.asked and ended.may_pass and part.tries < ASKED_TRIES:

@@ -34,10 +34,11 @@ class Remains(Gather):  # type: ignore[misc]  # a compiled class without a stub
 
 
 def records_since(line_hlc: int, since_hlc: int, start: bytes, end: bytes, of_keys: bool = False,
-                  sees_remains: bool = False) -> Any:
-    """Return the Walk that packs one parcel."""
+                  sees_remains: bool = False, known: bytes = b"") -> Any:
+    """Return the Walk that packs one parcel, without the records whose digests are `known`."""
     gather = (Remains if sees_remains else Gather)(
-        [(start, end)], line_hlc, wants_all=True, parcel_bytes_max=PARCEL_BYTES, since_hlc=since_hlc)
+        [(start, end)], line_hlc, known=known, wants_all=not known, parcel_bytes_max=PARCEL_BYTES,
+        since_hlc=since_hlc)
     gather.sees_items = not of_keys
     return gather
 
@@ -58,10 +59,12 @@ def error_of(walk: Any) -> str | None:
 class Progress:
     """How far a Fetch is with one replica, and what the answers have shown of that replica."""
 
-    def __init__(self, position: int, member: int, start: bytes) -> None:
+    def __init__(self, position: int, member: int, start: bytes, stop: bytes) -> None:
         self.position = position
         self.member = member
         self.start = start                 # all before this key is done
+        self.stop = stop                   # where the next question ends
+        self.known = b""                   # digests of the keys that it need not send (key_fetch.py)
         self.error: str | None = None      # a sentence that follows the replica's name
         self.is_asked = False              # a question is open
         self.is_partial = False            # it has refused, and is asked for what it has left
@@ -117,8 +120,8 @@ class Fetch:
         self.has_timed_out = False
         self.has_met_full_disk = False                 # this node had no room for some of the records
         self.has_met_damage = False                    # at a replica, which may soon have mended it
-        self.sources = [Progress(position, member, start) for position, member in enumerate(plan.replicas)
-                        if wanted >> position & 1]
+        self.sources = [Progress(position, member, start, end)
+                        for position, member in enumerate(plan.replicas) if wanted >> position & 1]
         for source in self.sources:
             self.ask(source)
         self.set_timer()
@@ -182,7 +185,7 @@ class Fetch:
             source.is_asked = True
             self.repairer.questions.ask_at_once(
                 source.member, self.plan.partition, FETCH,
-                encode_fetch(self.since_hlc, source.start, self.end, self.of_keys),
+                encode_fetch(self.since_hlc, source.start, source.stop, self.of_keys, source.known),
                 partial(self.hear, source, source.start, source.is_partial),
                 REFILLING if source.is_partial else 0)
         elif part is None or part.refilling:
@@ -215,9 +218,9 @@ class Fetch:
             self.fail(source, error)
 
     def take(self, source: Progress, message: Any) -> None:
-        stop, parcel = self.end, message.content
+        stop, parcel = source.stop, message.content
         if message.status == STOPPED:
-            stop, parcel = decode_stopped(parcel, [(source.start, self.end)])
+            stop, parcel = decode_stopped(parcel, [(source.start, stop)])
         if self.into is not None:
             self.keep(source, parcel, stop)
             return
@@ -228,7 +231,8 @@ class Fetch:
         source.limit_hlc = min(source.limit_hlc, message.limit_hlc)
         source.is_trusted &= message.verified_hlc >= part.line_hlc
         line_hlc = min(message.line_hlc, part.verified_hlc) if self.mends else message.line_hlc
-        if (self.mends or part.refilling) and source.is_trusted and line_hlc and not self.since_hlc:
+        if (self.mends or part.refilling) and source.is_trusted and line_hlc and not (
+                self.since_hlc or source.known):
             keys = frozenset(version.key for version in unpacked(parcel))
             self.compare(source, Census(keys, stop, line_hlc), source.start, parcel)
         else:

@@ -30,7 +30,8 @@
                                              SETTLED, so are the commit logs of its data centre (moves.py);
                                              MENDING, it would be COMPLETE but for lost keys or items
     FETCH      since:u64 start:text        DONE, parcel: the items from `start` on that were written since
-               end:text keys:u8?             (with `keys`: the keys, and no items)
+               end:text                      (with `keys`: no items, but the keys that have none of these
+               (keys:u8 digests)?            digests, which wait for cluster version 4)
                                            STOPPED, stop key, parcel: not all of them
                                            Of a lost range only who is REFILLING gets what is left, with a
                                              line and a verified of 0
@@ -208,17 +209,20 @@ def decode_exchange(content, bounds):
     return bool(full), ranges, checked_digests(content[at:]), since_hlc
 
 
-def encode_fetch(since_hlc, start, end, of_keys=False):
-    return pack("<Q", since_hlc) + encode_text(start) + encode_text(end) + OF_KEYS * of_keys
+def encode_fetch(since_hlc, start, end, of_keys=False, known=b""):
+    return pack("<Q", since_hlc) + encode_text(start) + encode_text(end) + (OF_KEYS + known) * of_keys
 
 
 def decode_fetch(content, bounds):
-    """(since_hlc, start, end, of_keys); `bounds` as for an exchange."""
+    """(since_hlc, start, end, of_keys, known digests); `bounds` as for an exchange."""
     start, at = decode_text(content, 8)
     end, at = decode_text(content, at)
-    if content[at:] not in (b"", OF_KEYS) or not bounds[0] <= start < end <= bounds[1]:
+    if content[at:at + 1] not in (b"", OF_KEYS) or not bounds[0] <= start < end <= bounds[1]:
         raise BadRepair("a range that is empty, or of another partition")
-    return first_of("<Q", content)[0], start, end, at < len(content)
+    known = content[at + 1:]
+    if len(known) % 8 or len(known) > 8 * DIGESTS_MAX:
+        raise BadRepair("digests that are cut short, or too many")
+    return first_of("<Q", content)[0], start, end, at < len(content), known
 
 
 # -- answers ---------------------------------------------------------------------------------------

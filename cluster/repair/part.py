@@ -5,6 +5,7 @@ from cluster.placement.partitions import slots_of
 from cluster.repair.merkle import LEAVES_OF_SLOT, Tree, leaf_start
 
 REFILL_SHARE = 1 / 4       # of its cost beside clients: a copy is missing
+NEAR_FAILURES_MAX = 10
 
 
 class Part:
@@ -29,6 +30,7 @@ class Part:
         self.round = None
         self.closed = False            # nothing comes in: a drop is under way, or the tenure is not stored
         self.source = 0                # which group of sources is next
+        self.near_failures = 0         # rounds in a row that a near source has ended, to spare a far one
         self.awaited = []              # absent sources, if the refill can go on only when one is back
         self.copied_hlc = 0            # a refill has brought all that any replica had before this
         self.differing = 0             # leaves, when they were compared last
@@ -59,6 +61,20 @@ class Part:
         leaving = [member for member in readable if self.comes and member not in self.where.new]
         staying = [member for member in readable if member not in leaving]
         return [leaving, staying] if leaving and staying else [readable]
+
+    def is_near(self, member):
+        """Return whether another replica is in this node's data centre."""
+        plan = self.plan
+        return member in plan.replicas and bool(plan.near >> plan.replicas.index(member) & 1)
+
+    def near_first(self, members):
+        """Whoever is met first sends the data, and the others only what that one has lacked."""
+        return sorted(members, key=lambda member: not self.is_near(member))
+
+    @property
+    def waits_for_near(self):
+        """Whether a refill rather tries a near source again than fetches everything from afar."""
+        return self.near_failures < NEAR_FAILURES_MAX
 
     @property
     def line_hlc(self):

@@ -22,6 +22,9 @@ A node that lost its data, or gets a partition, is *refilled* as soon as it has 
 (Part.sources) once. Its round goes on only if it can prove something. Whoever starts a round, it is the same;
 usually it is the first replica that lives (anti_entropy.py).
 
+Replicas of the own data centre are met first, so that the data crosses no long link. If none of them has
+served a refill, as when they have yet to hear of the move, the round ends there and is soon repeated.
+
 A record from the future stays where it is (Replica), so its partition is not verified: nobody can say what
 older versions it holds.
 """
@@ -54,6 +57,7 @@ class Round:
         self.is_refill, self.can_prove = part.refilling, set(members) == set(part.others)
         self.copied_hlc = repairer.settled_hlc(repairer.clock.drift_ms_max) if self.can_prove else 0
         self.leaves_proof = False          # to the next round, since this one has copied tables
+        self.spares_far = False            # it has ended early, since no near source has worked
         self.failed = {}
         self.verified_hlcs = {}
         self.limit = ENDLESS
@@ -84,11 +88,22 @@ class Round:
         if not self.unmet:
             self.conclude()
             return
+        if self.would_fetch_from_afar() and self.part.waits_for_near:
+            self.spares_far = True
+            self.part.near_failures += 1
+            self.end(self.complaint())
+            return
         member = self.unmet.pop(0)
         self.meetings[member] += 1
         self.repairer.shipping.start_session(Session(
             self.repairer, self.part, member, self.before_hlc, self.met,
             only_copies=self.part.comes and self.is_refill and not self.can_prove))
+
+    def would_fetch_from_afar(self):
+        """Return whether the next source is far, and all near ones have failed."""
+        part = self.part
+        return self.is_refill and not self.verified_hlcs and any(map(part.is_near, self.failed)) and (
+            not part.is_near(self.unmet[0]))
 
     def met(self, session):
         member = session.member
@@ -183,5 +198,5 @@ class Round:
     def end(self, error):
         self.error = error
         if error is None:
-            self.part.timeouts = 0
+            self.part.timeouts = self.part.near_failures = 0
         self.then(self)

@@ -191,7 +191,7 @@ class Copy:
         if leg.is_spare or not others:
             raise Failed("has a damaged table, and no other replica has its records")
         return rest + [Leg(member, stop, resume, True, member == leg.member)
-                       for member in (*others, leg.member)]
+                       for member in (*self.part.near_first(others), leg.member)]
 
     def fetch(self, leg: Leg, shipment: Shipment) -> Steps[Arrival]:
         repairer, part, tables = self.repairer, self.part, self.shipping.tables
@@ -224,7 +224,8 @@ class Copy:
         tables = self.shipping.tables
         moment = self.part.line_hlc, self.repairer.replica.sweeps(), tables.sequence()
         outlined = yield from result_of(partial(self.shipping.carrier.run, tables.begin_outline(
-            leg.start, leg.end, moment[0], OUTLINED_PER_SENT * bytes_max)))
+            leg.start, leg.end, moment[0], OUTLINED_PER_SENT * bytes_max,
+            self.shipping.cell_bytes(self.part, leg.member))))
         self.outlook = Outlook(leg.start, leg.end, *moment, outlined)
 
     def take_outlook(self, leg: Leg, bytes_max: int) -> Steps[Outlook]:

@@ -99,7 +99,7 @@ class Tables(Protocol):
     def sequence(self) -> int:
         """Return the number of the store's last range delete, or 0. Tables for it are made with that."""
 
-    def begin_outline(self, start: bytes, end: bytes, line_hlc: int, bytes_max: int) -> Job:
+    def begin_outline(self, start: bytes, end: bytes, line_hlc: int, bytes_max: int, cell_bytes: int) -> Job:
         """Its result is an Outlined."""
 
     def begin_export(self, request: Any, line_hlc: int, bounds: Range, write: Write,

@@ -13,16 +13,19 @@ docs/decisions/0049-table-transfer.md says why these are, too.
 """
 
 from collections.abc import Callable
-from math import ceil
+from math import ceil, isqrt
 from typing import Any, NamedTuple
 
 from cluster.placement.cluster_version import TABLE_TRANSFER
+from cluster.placement.keys import SLOTS
 from cluster.shipping.copy import Copy, Progress
 from cluster.shipping.ports import Carrier, Tables
 from cluster.shipping.source import Source
 from cluster.shipping.tasks import Task
 
 TABLE_BYTES_MIN = 256 << 10    # of new keys and values, that are worth an ingestion
+CELL_BYTES_MIN, CELL_BYTES_MAX = 4 << 10, 64 << 10
+ALL_SLOTS = b"\0\0\0", SLOTS.to_bytes(2, "big") + b"\0"
 RATED_SECONDS, RATED_BYTES_MIN = 10, 16 << 10
 BRISK_RATE_BYTES = 100 << 20   # about what a transfer reaches
 FULL_PARCEL_BYTES = 8 << 10    # what is in flight between equal replicas comes in smaller parcels
@@ -93,7 +96,7 @@ class Shipping:
                 self.refills[key] = Progress(part, [session.member], settled_hlc)
             progress = self.refills[key]
         elif self.is_available and part.partition in self.behind:
-            living = list(filter(self.repairer.coordinator.roster.is_alive, part.others))
+            living = part.near_first(filter(self.repairer.coordinator.roster.is_alive, part.others))
             progress = Progress(part, living, settled_hlc)
         else:
             session.start()
@@ -129,6 +132,16 @@ class Shipping:
     def objection_to_records(self, part: Any) -> str | None:
         """Return the error that ends a session which brings this partition's records one by one."""
         return "is far behind, and fetches tables" if part.partition in self.behind else None
+
+    def cell_bytes(self, part: Any, member: int) -> int:
+        """Return the size of the cells in which a partition is outlined for a source.
+
+        Each write that is under way makes a cell differ, which is then sent again. On a long link there are
+        many, and bytes are dear. Small cells make the outlines long instead, in proportion to all data. The
+        sum of both is least near the square root of its size."""
+        if part.is_near(member) or self.tables is None:
+            return CELL_BYTES_MAX
+        return min(max(isqrt(self.tables.size_of(*ALL_SLOTS)), CELL_BYTES_MIN), CELL_BYTES_MAX)
 
     # -- the rate -----------------------------------------------------------------------------
 

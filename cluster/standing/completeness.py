@@ -26,6 +26,7 @@ from typing import Any, NamedTuple
 from cluster.errors import StoreError
 from cluster.repair.fetch import Fetch
 from cluster.repair.format import BadRepair
+from cluster.repair.key_fetch import KeyFetch
 from cluster.standing.format import numbers_in, set_of
 from cluster.standing.holdings import Holdings
 from cluster.standing.inquiry import Inquiries, Inquiry
@@ -292,10 +293,8 @@ class CatchUp:
         part = self.coordinator.repairer.parts.get(partition)
         if part is None or part.refilling:
             return
-        plan = part.plan
-        wanted = self.finding.inquiry.sources(plan)
-        start, end = part.bounds
-        fetch = Fetch(self.coordinator.repairer, plan, wanted, since_hlc, start, end, of_keys=True)
+        wanted = self.finding.inquiry.sources(part.plan)
+        fetch = KeyFetch(self.coordinator.repairer, part, wanted, since_hlc)
         fetch.wake = self.go_on_soon
         fetch.on_silence = self.note_silence
         self.running[fetch] = wanted

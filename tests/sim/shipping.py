@@ -13,6 +13,7 @@ from tests.sim.checkers import Violation
 from tests.sim.stored import record_of, state_of
 
 BROKEN_SHARE = 0.05            # of the shipments, while the network loses frames
+TABLES = "#"                   # in place of a frame's letter, for Traffic
 
 
 class CheckedShipment(EngineShipment):
@@ -41,6 +42,7 @@ def use_tables(node):
     delay_ms = partial(random.uniform, 0.1, random.choice((2, 10, 40)))
     carrier = TimedCarrier(node, partial(reach, node), delay_ms)
     carrier.tamper = partial(break_some, node, random)
+    carrier.cross = partial(cross, node.world.network)
     tables, size = EngineTables(node.store, partial(hurry, node), bool), random.choice((300, 2000, 1 << 20))
     tables.shipment_bytes_max = lambda: size
     if node.world.options.scenario == "shipped":
@@ -49,6 +51,19 @@ def use_tables(node):
     shipping.use(carrier, tables)
     shipping.table_bytes_min = random.choice((1, 1, 1, 200))
     shipping.behind_bytes_min = shipping.full_parcel_bytes = 1
+
+
+def use_full_size_tables(node):
+    """Let a node transfer tables with the product's sizes, and without faults."""
+    carrier = TimedCarrier(node, partial(reach, node), lambda: 1)
+    carrier.cross = partial(cross, node.world.network)
+    node.whole.shipping.use(carrier, EngineTables(node.store, partial(hurry, node), bool))
+
+
+def cross(network, source, target, size):
+    if network.traffic is not None:
+        network.traffic.note(source, target, TABLES, size)
+    return network.distance_ms(source, target)
 
 
 def reach(node, member):

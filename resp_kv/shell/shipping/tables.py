@@ -113,8 +113,9 @@ class EngineTables:
         """No more than is needed, because a restore may give the same writes lower numbers."""
         return int(max([item.sequence for item in self.engine.view.range_deletes], default=0))
 
-    def begin_outline(self, start: bytes, end: bytes, line_hlc: int, bytes_max: int) -> WalkJob:
-        outline = Outline(start, end, line_hlc, bytes_max)
+    def begin_outline(self, start: bytes, end: bytes, line_hlc: int, bytes_max: int,
+                      cell_bytes: int) -> WalkJob:
+        outline = Outline(start, end, line_hlc, bytes_max, cell_bytes)
         return WalkJob(self.store, outline,
                        lambda: Outlined(checked(outline).cells, outline.stopped_at or end))
 

@@ -4,7 +4,7 @@ from typing import Any
 class Outline:
     cells: bytes
     stopped_at: bytes | None
-    def __init__(self, start: bytes, end: bytes, line_hlc: int, bytes_max: int) -> None: ...
+    def __init__(self, start: bytes, end: bytes, line_hlc: int, bytes_max: int, cell_bytes: int) -> None: ...
 
 class Export:
     bound: bytes

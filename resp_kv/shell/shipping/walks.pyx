@@ -82,12 +82,13 @@ cdef class Outline(Walk):
 
     cdef Buffer text, last_key
     cdef uint32_t count
-    cdef uint64_t digests, cell_bytes, walked_bytes, bytes_max
+    cdef uint64_t digests, cell_bytes, walked_bytes, bytes_max, cell_bytes_max
     cdef bytes bound
 
-    def __init__(self, bytes start, bytes end, uint64_t line_hlc, uint64_t bytes_max):
+    def __init__(self, bytes start, bytes end, uint64_t line_hlc, uint64_t bytes_max, uint64_t cell_bytes):
         self.ranges, self.line_hlc, self.sees_items = [(start, end)], line_hlc, True
         self.bound, self.bytes_max = end, bytes_max
+        self.cell_bytes_max = min(<uint64_t>CELL_BYTES_MAX, cell_bytes, bytes_max)
 
     def __dealloc__(self):
         discard(&self.text)
@@ -102,7 +103,7 @@ cdef class Outline(Walk):
         self.digests += digested.digest
         self.cell_bytes += key_bytes + <uint64_t>row.value_bytes
         copy_key(&self.last_key, key, key_bytes)
-        if self.count < CELL_RECORDS_MAX and self.cell_bytes < min(<uint64_t>CELL_BYTES_MAX, self.bytes_max):
+        if self.count < CELL_RECORDS_MAX and self.cell_bytes < self.cell_bytes_max:
             return 1
         self.close_cell()
         return self.walked_bytes < self.bytes_max and self.text.used < OUTLINE_BYTES_MAX

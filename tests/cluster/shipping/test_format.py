@@ -51,7 +51,7 @@ def test_messages_have_their_recorded_bytes():
 def test_an_outline_has_its_recorded_bytes(cluster):
     cluster.apply([0], b"key", (1 << 50, 2, 0, 0, False, b"value"))
     node = cluster.nodes[0]
-    with closing(node.tables.begin_outline(*node.repairer.parts[0].bounds, 0, 1000)) as job:
+    with closing(node.tables.begin_outline(*node.repairer.parts[0].bounds, 0, 1000, 1000)) as job:
         assert job.run().cells == RECORDED_CELL
 
 

@@ -55,6 +55,7 @@ from cluster.requests.journal import Journal
 from cluster.shipping.shipping import Shipping
 from cluster.standing.standings import Standings
 from cluster.topology.admission import Admission
+from cluster.topology.gathering import Gathering
 from cluster.topology.register import Register
 from cluster.topology.upgrade import Upgrade
 from cluster.topology.upkeep import Upkeep
@@ -108,7 +109,7 @@ class ClusterNode(membership.Events):
         self.hints = Hints(self.coordinator, window_ms=0, bytes_max=0)
         self.repairer = Repairer(self.coordinator, self.oldest_undelivered)
         self.shipping = self.repairer.shipping = Shipping(self.repairer)
-        self.moves = Moves(self.repairer, self.change_topology, self.logs.settle,
+        self.moves = Moves(self.repairer, self.change_topology, self.offer_steps, self.logs.settle,
                            meet_ms=2 * (gossip or membership.Options()).period_ms)
         self.suspect_start = SuspectStart(self.repairer, self.logs, is_suspect)
         self.repairer.suspect_start = self.suspect_start
@@ -131,6 +132,7 @@ class ClusterNode(membership.Events):
         self.membership.founding.has_data = has_data(env.store)
         self.membership.founding.was_member = document is not None or was_member(env.store)
         self.register = Register(env, self.membership, votes)
+        self.gathering = Gathering(env, self.membership, self.register, self.moves.is_alive)
         self.admission = Admission(env, self.membership, self.register)
         self.upgrade = Upgrade(env, self.membership, self.register, promised, self.events.on_promise)
         self.upkeep = Upkeep(env, self.membership, self.register, self.has_handed_over)
@@ -212,6 +214,10 @@ class ClusterNode(membership.Events):
         """See Register.change."""
         self.register.change(change, done)
 
+    def offer_steps(self, steps, pause_ms):
+        """See Gathering.offer."""
+        return self.gathering.offer(steps, pause_ms)
+
     def exchange(self, member):
         """Whoever of the two has the older document is given the newer one."""
         self.membership.meet([member])
@@ -232,6 +238,7 @@ class ClusterNode(membership.Events):
         self.repairer.tick()
         self.mender.tick()
         self.moves.tick(now_ms)
+        self.gathering.tick(now_ms)
         self.standings.tick()
         if now_ms >= self.hints_ms:
             self.hints_ms = now_ms + HINTS_MS

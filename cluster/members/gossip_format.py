@@ -8,6 +8,7 @@
     N  refusal  a sentence in UTF-8
     V  a question to a voter, v: its answer; see cluster/topology/format.py
     U  a question about the cluster version, u: its answer; see cluster/topology/upgrade.py
+    S  steps of moves, for the voter that gathers them; see cluster/topology/gathering.py
 
     marks    = n u16, if n: four columns (members, generations, heartbeats, versions)
     column   = least u32 | width u8 (0, 1, 2 or 4) | width*n bytes: how much each number exceeds it
@@ -42,7 +43,8 @@ FORMAT = 2
 ROUND, ANSWER, FOUNDING, FOUNDING_ANSWER, DOCUMENT, REFUSAL = b"G", b"g", b"F", b"f", b"D", b"N"
 VOTE, VOTED = b"V", b"v"
 UPGRADE, UPGRADED = b"U", b"u"
-KINDS = (ROUND, ANSWER, FOUNDING, FOUNDING_ANSWER, DOCUMENT, REFUSAL, VOTE, VOTED, UPGRADE, UPGRADED)
+STEPS = b"S"
+KINDS = (ROUND, ANSWER, FOUNDING, FOUNDING_ANSWER, DOCUMENT, REFUSAL, VOTE, VOTED, UPGRADE, UPGRADED, STEPS)
 WITH_DOCUMENT = (DOCUMENT, VOTE, VOTED)
 BEFORE_DOCUMENT_MAX = 64             # bytes
 MESSAGE_BYTES_MAX = 1 << 16          # of a message that brings no document

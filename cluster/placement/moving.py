@@ -68,10 +68,12 @@ def given_up(where):
 
 def stepped(document, steps):
     """The next document, after those of `steps`, {partition: (Assignment now, then)}, that can still be
-    taken; None: there are none. (`since` is set here.)"""
+    taken; None: there are none. (`since` is set here.) No move begins to a member that the target has
+    dropped meanwhile."""
     epoch, assignments = document.epoch + 1, list(document.assignments)
     for partition, (now, then) in steps.items():
-        if assignments[partition] == now:
+        is_wanted = then.stage != FILLING or then.newcomer in (None, *document.target[partition])
+        if assignments[partition] == now and is_wanted:
             assignments[partition] = then._replace(since=epoch)
     if tuple(assignments) == document.assignments:
         return None

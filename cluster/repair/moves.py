@@ -28,7 +28,8 @@ it. Before a copy goes, it sees to it that most of the others have everything (s
 A step is a change of the topology document, proposed to those who decide; whether it was taken shows in the
 document that comes. Every node reads and writes down each of them, all at the same moment, and clients wait
 meanwhile. So documents are rare: many partitions go on in one, and a node asks for one less often while it
-has clients, the larger a document is, and the more nodes receive something.
+has clients, and the larger a document is. One voter gathers the steps of all nodes (topology/gathering.py). A
+node that proposes its own does so less often the more nodes receive something, and the farther they are.
 """
 
 from functools import partial
@@ -37,6 +38,8 @@ from cluster.placement.assignment import AT_REST, FILLED, FILLING
 from cluster.placement.moving import begun, given_up, newcomers, next_replicas, stepped, went_on
 from cluster.repair.format import COMPLETE, IDLE, KNOWN, KNOWN_MAX, KNOWS, SETTLED, encode_known
 from cluster.repair.shrinking import Shrinking, are_most, loses_majority
+from cluster.repair.standstill import Standstill
+from cluster.timing import timers
 from cluster.topology.upkeep import DEAD_AFTER_MS
 
 LOOK_MS = 250
@@ -51,13 +54,15 @@ class Moves:
     """`propose(change, done)`: have the next topology document made; change(document) gives it, or None where
     there is nothing to change any more. `dead_after_ms`: after so long somebody who is down does not come
     back. `meet_ms`: after so long the others have heard of a new member by gossip, and count it as alive.
-    `settle_logs(plan, dead)` is CommitLogs.settle."""
+    `settle_logs(plan, dead)` is CommitLogs.settle, and `offer(steps, pause_ms)` is Gathering.offer."""
 
-    def __init__(self, repairer, propose, settle_logs, meet_ms):
+    def __init__(self, repairer, propose, offer, settle_logs, meet_ms):
         self.repairer, self.propose, self.settle_logs, self.meet_ms = repairer, propose, settle_logs, meet_ms
+        self.offer = offer
         self.met_ms = 0
         self.dead_after_ms, self.pauses_ms = DEAD_AFTER_MS, (PAUSE_MS, BUSY_PAUSE_MS)
         self.shrinking = Shrinking(repairer)
+        self.standstill = Standstill(self)
         self.document, self.me = None, -1
         self.look_ms = self.next_ms = 0
         self.is_proposing = False
@@ -69,6 +74,7 @@ class Moves:
             self.met_ms = self.repairer.env.monotonic_ms + self.meet_ms
         self.document, self.me = document, me
         self.look_ms = 0
+        self.standstill.look(self.repairer.env.monotonic_ms)
         self.seen = {key: answers for key, answers in self.seen.items()
                      if document.assignments[key[0]].since == key[1]}
 
@@ -78,25 +84,38 @@ class Moves:
             return
         self.look_ms = now_ms + LOOK_MS
         self.note_absent(now_ms)
+        self.standstill.look(now_ms)
         if now_ms >= self.next_ms - 2 * LOOK_MS:
             self.ask_who_knows()
-        steps = not self.is_proposing and now_ms >= self.next_ms and self.steps(now_ms)
-        if steps:
-            self.next_ms, self.is_proposing = now_ms + self.pause_ms(), True
+        if not self.is_proposing and now_ms >= self.next_ms:
+            self.take(self.steps(now_ms), now_ms)
+
+    def take(self, steps, now_ms):
+        self.standstill.due = set(steps)
+        if steps and self.offer(steps, self.pause_ms()):
+            self.next_ms = now_ms + self.pause_ms()
+        elif steps:
+            self.next_ms, self.is_proposing = now_ms + self.own_pause_ms(), True
             self.propose(partial(stepped, steps=steps), self.decided)
 
     def pause_ms(self):
+        """Return the time between two documents."""
+        return self.pauses_ms[self.repairer.coordinator.pace.has_clients] * max(
+            1, self.document.partitions // SMALL_PARTITIONS)
+
+    def own_pause_ms(self):
         """Between two documents of this node. Drawn where others ask, too, or all would do so at once."""
         proposers = len({where.newcomer for where in self.document.assignments if where.stage != AT_REST})
-        pause_ms = self.pauses_ms[self.repairer.coordinator.pace.has_clients] * max(
-            1, self.document.partitions // SMALL_PARTITIONS)
+        pause_ms = max(self.pause_ms(), self.repairer.env.timers.anywhere(timers.RIVAL_BALLOT))
         if proposers <= 1:
             return pause_ms
         return pause_ms * min(proposers, PROPOSERS_MAX) * (0.5 + self.repairer.env.random.random())
 
     def decided(self, sentence):
         """Or not: what is still due is proposed again."""
+        env = self.repairer.env
         self.is_proposing = False
+        self.next_ms = max(self.next_ms, env.monotonic_ms + env.timers.anywhere(timers.BETWEEN_DOCUMENTS))
 
     def note_absent(self, now_ms):
         self.absent = {member: self.absent.get(member, now_ms) for member in self.document.present

@@ -36,12 +36,14 @@ class Shrinking:
         self.repairer = repairer
         self.waiting = {}              # partition -> (Assignment, the members to compare it with)
         self.running = set()
+        self.asked = {}                # partition -> the Assignment that waits for nothing else
         self.done = {}                 # partition -> Assignment
 
     def prepare(self, partition, where, knowing):
         """Whether the copy may go. If not, work towards that with the members that know of the move."""
         if self.done.get(partition) == where:
             return True
+        self.asked[partition] = where
         if partition not in self.running and are_most(knowing, where.old, self.repairer.dead):
             self.waiting[partition] = where, knowing
             self.go_on()

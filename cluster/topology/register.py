@@ -13,7 +13,11 @@ So two operators at once both get their change: who comes second makes f of the 
 the voters are changed like anything else, all of them at once if need be, since document e + 1 is one and
 names those of e + 2.
 
-A voter that has accepted something and hears no more of it for FINISH_MS ends it itself: the one who wanted
+A ballot takes two round trips, and a greater one that comes meanwhile spoils it. So a proposer that is outbid
+leaves its rival that time, and a random pause that doubles with each defeat. A voter leaves the same time to
+a ballot that it has just promised. Of ballots that begin together, that of the oldest wish wins.
+
+A voter that has accepted something and hears no more of it for a while ends it itself: the one who wanted
 it may be gone, and the only one who knew.
 
 A vote counts for the disk on which it was written down. A node without its old disk may have forgotten what
@@ -34,8 +38,8 @@ from collections import deque
 
 from cluster.members.gossip_format import VOTE, VOTED, BadGossip
 from cluster.placement.document import DocumentError, checked
-from cluster.placement.member import DEAD
 from cluster.placement.steps import check_follows
+from cluster.timing import timers
 from cluster.topology.changes import Refused
 from cluster.topology.format import (
     BEHIND,
@@ -49,22 +53,20 @@ from cluster.topology.format import (
 )
 from cluster.topology.voter import Voter
 
-ANSWER_MS = 1000               # until a ballot is given up
-PAUSE_MS_MAX = 100             # before the next one; drawn, so that two do not disturb each other for ever
-FINISH_MS = 1000
-PATIENCE_MS = 15_000           # with a change
+DOUBLINGS_MAX = 2              # of the pause after a defeat
 BALLOTS_OF_VOTERS = 3          # in vain, then all members are asked
 WISHES_MAX = 1000
-TOLD_MAX = 16                  # members that are sent a new document directly
+TOLD_MAX = 16                  # members that are sent a new document directly, beside the voters
 
 
 class Wish:
     """A change that somebody wants. `f` None: only to know that the document is the newest one."""
 
-    __slots__ = ("f", "done", "due_ms", "ballots")
+    __slots__ = ("f", "done", "due_ms", "ballots", "has_yielded")
 
     def __init__(self, f, done, due_ms):
         self.f, self.done, self.due_ms, self.ballots = f, done, due_ms, 0
+        self.has_yielded = False           # to another proposer, since its last ballot
 
 
 class Ballotting:
@@ -73,8 +75,7 @@ class Ballotting:
     def __init__(self, before, ballot, wanted, before_all):
         self.before, self.ballot, self.wanted = before, ballot, wanted
         self.promises, self.value = {}, None           # value: what they are to accept
-        self.asked = [number for number in before.present if before.standings[number].state != DEAD] \
-            if before_all else [number for number, _ in before.voters]
+        self.asked = before.surviving if before_all else [number for number, _ in before.voters]
         self.before_all = before_all
 
     def is_agreed(self):
@@ -104,6 +105,7 @@ class Register:
         self.env, self.membership = env, membership
         self.voter = Voter(env, membership, kept)
         self.wishes, self.ballotting, self.round, self.due_ms = deque(), None, 0, 0
+        self.defeats = 0                   # ballots in vain for the next document
         membership.receivers |= {VOTE: self.asked, VOTED: self.voted}
 
     # -- what others call ---------------------------------------------------------------------
@@ -124,15 +126,17 @@ class Register:
         if len(self.wishes) >= WISHES_MAX:
             done("too many changes of the topology wait already")
             return
-        self.wishes.append(Wish(f, done, self.env.monotonic_ms + PATIENCE_MS))
-        self.due_ms = 0
+        self.wishes.append(Wish(f, done, self.env.monotonic_ms + self.length_of(timers.TOPOLOGY_CHANGE)))
+        if len(self.wishes) == 1:          # a ballot that is under way goes on
+            self.due_ms = 0
 
     def tick(self):
         now_ms = self.env.monotonic_ms
         if now_ms < self.due_ms:
             return
-        self.due_ms = now_ms + FINISH_MS
-        if not self.wishes and self.voter.unfinished and now_ms >= self.voter.accepted_ms + FINISH_MS:
+        finish_ms = self.length_of(timers.UNFINISHED_BALLOT)
+        self.due_ms = now_ms + finish_ms
+        if not self.wishes and self.voter.unfinished and now_ms >= self.voter.accepted_ms + finish_ms:
             self.confirm(lambda sentence: None)
         if self.wishes:
             self.begin(now_ms)
@@ -140,6 +144,7 @@ class Register:
     def on_document(self):
         """There is a newer one: what was under way for the one before is over."""
         ballotting, self.ballotting, self.due_ms = self.ballotting, None, 0
+        self.defeats = 0
         if ballotting is not None and ballotting.wanted == self.membership.document:
             self.end("")
 
@@ -151,6 +156,11 @@ class Register:
         if now_ms >= wish.due_ms:
             self.end(self.complaint())
             return
+        rival_ms = self.voter.rival_ms + self.length_of(timers.RIVAL_BALLOT)
+        if self.voter.has_rival and now_ms < rival_ms and not wish.has_yielded:
+            wish.has_yielded = True
+            self.due_ms = rival_ms
+            return
         if wish.f is not None:
             try:
                 value = next_document(wish.f, document)
@@ -160,11 +170,12 @@ class Register:
             if value is None:
                 self.end("")
                 return
-        self.round += 1
+        self.defeats += self.ballotting is not None
+        self.round = max(self.round, self.voter.vote.promised.round) + 1 + wish.ballots
         ballot = Ballot(self.round, self.membership.index, self.membership.generation)
         wish.ballots += 1
+        wish.has_yielded = False
         self.ballotting = Ballotting(document, ballot, value, wish.ballots > BALLOTS_OF_VOTERS)
-        self.due_ms = now_ms + ANSWER_MS + self.env.random.uniform(0, PAUSE_MS_MAX)
         self.ask(None)
 
     def end(self, sentence):
@@ -178,6 +189,7 @@ class Register:
         ballotting = self.ballotting
         ask = Ask(ballotting.before.epoch, ballotting.before.digest, ballotting.ballot, value)
         payload, reached = encode_ask(ask), 0
+        self.due_ms = self.env.monotonic_ms + self.length_of(timers.BALLOT_PHASE) + self.backoff_ms()
         for number in ballotting.asked:
             if number == self.membership.index:
                 reached += 1
@@ -185,7 +197,7 @@ class Register:
             elif self.membership.send(self.membership.address_of(number), payload):
                 reached += 1
         if 2 * reached <= len(ballotting.asked):           # connections are just being made
-            self.due_ms = min(self.due_ms, self.env.monotonic_ms + PAUSE_MS_MAX)
+            self.due_ms = min(self.due_ms, self.env.monotonic_ms + self.length_of(timers.BALLOT_BACKOFF))
 
     def take(self, answer, number):
         """An answer of a voter."""
@@ -205,7 +217,16 @@ class Register:
         if answer.verdict == BEHIND:
             self.membership.tell(number)
         self.round = max(self.round, answer.promised.round)
-        self.due_ms = min(self.due_ms, self.env.monotonic_ms + self.env.random.uniform(1, PAUSE_MS_MAX))
+        self.due_ms = self.env.monotonic_ms + self.length_of(timers.RIVAL_BALLOT) + self.backoff_ms()
+
+    def backoff_ms(self):
+        """Draw a pause, so that two proposers do not disturb each other for ever."""
+        longest_ms = self.length_of(timers.BALLOT_BACKOFF) << min(self.defeats, DOUBLINGS_MAX)
+        return self.env.random.uniform(1, longest_ms)
+
+    def length_of(self, timer):
+        """Any member may be a rival, so the farthest one counts."""
+        return self.env.timers.anywhere(timer)
 
     def go_on(self, ballotting):
         """A majority has promised, or accepted."""
@@ -224,7 +245,8 @@ class Register:
         membership = self.membership
         others = [number for number in membership.document.present
                   if number != membership.index and membership.alive[number]]
-        for number in self.env.random.sample(others, min(TOLD_MAX, len(others))):
+        told = self.env.random.sample(others, min(TOLD_MAX, len(others)))
+        for number in dict.fromkeys(told + [voter for voter, _ in document.voters if voter in others]):
             membership.tell(number, document)
         membership.change_document(document)
 

@@ -28,6 +28,13 @@ class Voter:
         self.env, self.membership = env, membership
         self.vote = decode_answer(kept) if kept else NO_VOTE
         self.accepted_ms = self.unwritten = 0
+        self.rival_ms = 0                  # when it last voted for another member's ballot
+
+    @property
+    def has_rival(self):
+        """Whether its last vote on the next document was for another member's ballot."""
+        about = self.membership
+        return self.vote.epoch == about.document.epoch and self.vote.promised.number != about.index
 
     @property
     def unfinished(self):
@@ -56,6 +63,8 @@ class Voter:
             vote = vote._replace(accepted=ask.ballot, document=ask.document)
             self.accepted_ms = self.env.monotonic_ms
         self.vote = vote
+        if self.has_rival:
+            self.rival_ms = self.env.monotonic_ms
         answer = self.says(ask, YES)
         self.unwritten += 1
         self.env.keep(FILE, encode_answer(vote), lambda: self.written(then, answer))

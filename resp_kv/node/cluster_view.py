@@ -123,6 +123,10 @@ class LiveView(ClusterView):
         residents = self.cluster_node.replica.indexes.residents
         return residents.bytes, len(residents)
 
+    def moves_obstacle(self):
+        """Return in one line what this node's moves have long been waiting for, or ""."""
+        return " ".join(self.cluster_node.moves.standstill.complaint().split())
+
     @property
     def document(self):
         return self.membership.document

@@ -140,6 +140,7 @@ class FaultyNodes(Replicated):
         node.coordinator.leases.free_ms = old.monotonic_ms + 408       # as after a real start
         node.start_member()
         node.whole.moves.propose = old.whole.moves.propose
+        node.whole.moves.offer = old.whole.moves.offer
         self.clients[number] = self.new_client(number)
 
     def move(self, replicas):
@@ -157,6 +158,7 @@ class FaultyNodes(Replicated):
 
         for node in self.nodes:
             node.whole.moves.propose = decide
+            node.whole.moves.offer = lambda steps, pause_ms: False
         decide(partial(following_of, target=(tuple(replicas),)), lambda sentence: None)
 
     # -- time ---------------------------------------------------------------------------------

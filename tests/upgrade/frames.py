@@ -9,7 +9,7 @@ from cluster.members import gossip_format as gossip
 from cluster.repair import format as repair
 from cluster.standing import format as standing
 from cluster.topology import format as votes
-from cluster.topology import upgrade
+from cluster.topology import gathering, upgrade
 from resp_kv.member import caching, returns
 from resp_kv.member import expiry_votes as expiry
 from resp_kv.messages import channels
@@ -67,7 +67,7 @@ def of_gossip(header, body):
         return (sentence := gossip.decode_refusal(body)), gossip.encode_refusal(sentence)
     # Documents are compressed, and zlib's bytes differ between its versions.
     return {gossip.DOCUMENT: gossip.decode_document, gossip.VOTE: votes.decode_ask,
-            gossip.VOTED: votes.decode_answer,
+            gossip.VOTED: votes.decode_answer, gossip.STEPS: gathering.decode_offer,
             gossip.UPGRADE: lambda body: upgrade.fields_in(body, upgrade.QUESTION),
             gossip.UPGRADED: lambda body: upgrade.fields_in(body, upgrade.ANSWER)}[kind](body), body
 
@@ -78,8 +78,13 @@ def of_question(header, body):
               repair.KNOWN: repair.decode_known,
               repair.LEAVES: lambda content: repair.decode_slots(content, 16384),
               repair.EXCHANGE: lambda content: repair.decode_exchange(content, EVERYTHING),
-              repair.FETCH: lambda content: repair.decode_fetch(content, EVERYTHING)}.get(message.step, bytes)
+              repair.FETCH: of_fetch}.get(message.step, bytes)
     return (message[:-1], decode(message.content)), message.encode()
+
+
+def of_fetch(content):
+    *fields, known = repair.decode_fetch(content, EVERYTHING)
+    return [*fields, known] if known else fields
 
 
 def of_answer(header, body):

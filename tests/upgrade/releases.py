@@ -62,8 +62,9 @@ class InstalledCluster(Cluster):
         node.name, node.address = f"node {number}", f"{node.host}:{node.port}"
         node.program = place / "program"
         node.program.symlink_to(checkout_of(self.release))
-        node.command = lambda: ["env", f"PYTHONPATH={node.program}", sys.executable, "-P", "-m", "resp_kv",
-                                "serve", "--port", str(node.port), "--dir", str(node.data), *node.options]
+        node.command = lambda: [
+            *node.inside, "env", f"PYTHONPATH={node.program}", sys.executable, "-P", "-m", "resp_kv", "serve",
+            "--port", str(node.port), "--dir", str(node.data), *node.options]
         return node
 
     def is_settled(self, client, state):

@@ -18,7 +18,7 @@ from resp_kv.cli.running.advice import NO_NODE, Adviser
 from resp_kv.cli.running.centres import Centre, centres_in, show_centres
 from resp_kv.cli.running.damage import complaints_about_damage
 from resp_kv.cli.running.imports import stopped_imports
-from resp_kv.cli.running.transfers import Transfer, transfers_in
+from resp_kv.cli.running.transfers import Transfer, obstacles_in, transfers_in
 from resp_kv.cli.running.upgrade import next_step, version_of
 
 ASK_S = 5.0
@@ -221,6 +221,7 @@ def complaints_about(address, info):
     elif int(info.get("repair_partitions_refilling", 0)) and "transfers" not in info:
         yield (f"{address} is copying its data from the others (partitions left: "
                f"{info['repair_partitions_refilling']})")
+    yield from obstacles_in(address, info)
     if int(info.get("clock_correction_ms", 0)):
         yield (f"{address} has a system clock that is {-int(info['clock_correction_ms'])} ms off: check "
                "chrony or ntpd")

@@ -7,6 +7,7 @@ works on the files of a node that is stopped.
 import contextlib
 import json
 import time
+from collections import Counter
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -19,11 +20,12 @@ from resp_kv.cli.running import restart as restarts
 from resp_kv.cli.running import upgrade as upgrades
 from resp_kv.cli.running.advice import ASK_S, Adviser
 from resp_kv.cli.running.status import size
-from resp_kv.cli.running.transfers import ask_for_transfers
+from resp_kv.cli.running.transfers import ask_for_obstacles, ask_for_transfers
 from resp_kv.config.kinds import Copies
 
 WATCH_S = 0.5
 REPORT_S = 5.0                 # between two lines of progress where there is no terminal
+STILL_LOOKS = 6                # at one epoch, after which all nodes are asked for the reason
 COLUMNS = ("address", "dc", "server", "standing", "state", "weight", "votes", "partitions", "target")
 
 app = typer.Typer(no_args_is_help=True, help="Show and change which nodes a running cluster has.")
@@ -190,7 +192,8 @@ def _print_json(node, shown, password, watch):
     """Print the status with its transfers. With `watch`, do so until all partitions are in place."""
     while True:
         transfers = [transfer._asdict() for transfer in ask_for_transfers(shown, password)]
-        print(json.dumps({**shown, "transfers": transfers}), flush=True)
+        obstacles = shown["in-the-way"] + ask_for_obstacles(shown, password)
+        print(json.dumps({**shown, "in-the-way": obstacles, "transfers": transfers}), flush=True)
         if not (watch and _left(shown)):
             return
         time.sleep(WATCH_S)
@@ -229,6 +232,8 @@ def _say_what_moves(adviser):
         say(f"epoch {shown['epoch']}: all partitions are in place")
     for sentence in shown["in-the-way"]:
         say(adviser.for_obstacle(sentence))
+    for sentence in ask_for_obstacles(shown, adviser.password):
+        say(escape(sentence))
     for sentence in adviser.for_lost_majority():
         say(sentence)
 
@@ -239,6 +244,7 @@ def _watch(node, shown, at, password):
     from rich.progress import BarColumn, Progress, TextColumn
 
     total, said, report_s = _left(shown), [], time.monotonic() + WATCH_S
+    looks = Counter()              # by epoch
     bar = Progress(TextColumn("{task.completed:.0f} of {task.total:.0f} partitions"), BarColumn(),
                    console=console())
     task = bar.add_task("", total=total)
@@ -253,7 +259,9 @@ def _watch(node, shown, at, password):
             if lines and not bar.console.is_terminal and time.monotonic() >= report_s:
                 report_s = time.monotonic() + REPORT_S
                 say("\n".join(map(escape, lines)))
-            for sentence in shown["in-the-way"]:
+            looks[shown["epoch"]] += 1
+            obstacles = [] if looks[shown["epoch"]] % STILL_LOOKS else ask_for_obstacles(shown, password)
+            for sentence in shown["in-the-way"] + obstacles:
                 if sentence not in said:
                     bar.console.print(escape(Adviser(at, password, shown).for_obstacle(sentence)),
                                       soft_wrap=True)

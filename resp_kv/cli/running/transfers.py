@@ -5,7 +5,8 @@ partitions.
 """
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from resp_kv.cli.asking import Connection
@@ -69,17 +70,38 @@ def ask_for_transfers(topology: Mapping[str, Any], password: str) -> list[Transf
         return []
     receivers = {member for move in topology["moves"] for member in move["to"]}
     is_anybody_behind = topology["copies-available"] < topology["copies"]
-    infos = []
-    for member in topology["members"]:
-        if member["state"] == "up" and (
-                is_anybody_behind or member["id"] in receivers or member["target"] > member["partitions"]):
-            try:
-                with Connection(member["address"], password, ASK_S) as node:
-                    lines = node.ask("INFO", "cluster").splitlines()
-            except Failure:
-                continue
-            infos.append(dict(line.partition(":")[::2] for line in lines))
-    return transfers_in(infos)
+    return transfers_in(ask_members([
+        member for member in topology["members"]
+        if is_anybody_behind or member["id"] in receivers or member["target"] > member["partitions"]
+    ], password).values())
+
+
+def ask_for_obstacles(topology: Mapping[str, Any], password: str) -> list[str]:
+    """Ask all members why their moves stand still."""
+    if "copies-available" not in topology or not topology["moving"] + topology["waiting"]:
+        return []
+    return [sentence for address, info in ask_members(topology["members"], password).items()
+            for sentence in obstacles_in(address, info)]
+
+
+def obstacles_in(address: str, info: Mapping[str, str]) -> Iterator[str]:
+    """Yield what keeps a node from moving data. Releases before 0.5.0 do not say."""
+    if info.get("clock_agreed") == "0":
+        yield (f"{address} takes no writes and moves no data until most nodes agree on the time: start or "
+               "remove those that are down, and check the clocks. If its own is right, send it "
+               "KV.CLOCK TRUST")
+    if info.get("moves_obstacle"):
+        yield f"moves stand still at {address}: {info['moves_obstacle']}"
+
+
+def ask_members(members: Iterable[Mapping[str, Any]], password: str) -> dict[str, dict[str, str]]:
+    """Return INFO cluster by address, of those that are up and answer."""
+    infos = {}
+    for address in [member["address"] for member in members if member["state"] == "up"]:
+        with suppress(Failure), Connection(address, password, ASK_S) as node:
+            infos[address] = dict(
+                line.partition(":")[::2] for line in node.ask("INFO", "cluster").splitlines())
+    return infos
 
 
 def amount(count: float) -> str:

@@ -67,11 +67,14 @@ def wait_for(begin):
         raise CommandError(f"ERR {ended[0]}")
 
 
-def number_of(client, word):
+def number_of(client, word, may_be_gone=False):
     """The member that is named by an address, or by (the beginning of) its id."""
     text = word.decode("utf-8", "replace").lower()
-    found = [number for number, line in enumerate(lines(client)) if line.state != GONE and (
-        text in addresses_of(line) or (len(text) >= ID_DIGITS_MIN and line.id.startswith(text)))]
+    named = {number: line for number, line in enumerate(lines(client))
+             if text in addresses_of(line) or (len(text) >= ID_DIGITS_MIN and line.id.startswith(text))}
+    found = [number for number, line in named.items() if line.state != GONE]
+    if may_be_gone and not found:
+        found = list(named)[:1]
     if len(found) != 1:
         complaint = "several nodes are" if found else "no node is"
         raise CommandError(f"ERR {complaint} called {text[:80]}: take an address or id that KV.NODES shows")
@@ -98,7 +101,8 @@ def leaving(client, words):
 def removing(client, words):
     if not words:
         raise SyntaxFault()
-    return partial(changes.removed, number=dead(client, words[0]), force=is_forced(words[1:]))
+    number = dead(client, words[0], may_be_gone=True)      # by an earlier removal, or by `cluster recover`
+    return partial(changes.removed, number=number, force=is_forced(words[1:]))
 
 
 def replacing(client, words):
@@ -107,11 +111,11 @@ def replacing(client, words):
     return partial(changes.replaced, number=dead(client, words[0]), newcomer=number_of(client, words[1]))
 
 
-def dead(client, word):
+def dead(client, word, may_be_gone=False):
     """A member that is down as the cluster sees it: one that lives must not find itself removed."""
-    number = number_of(client, word)
+    number = number_of(client, word, may_be_gone)
     line = lines(client)[number]
-    if line.state != DOWN:
+    if line.state not in (DOWN, GONE) and number not in cluster_of(client).document.dead:
         raise CommandError(f"ERR {address_of(line)} is {line.state}: use KV.LEAVE for a running node")
     return number
 
@@ -250,7 +254,7 @@ def move(shown, partition, where):
 def obstacles(document, shown, moving, waiting):
     """Why it may not go on, in sentences."""
     found = []
-    down = {number for number, line in enumerate(shown) if line.state == DOWN}
+    down = {number for number, line in enumerate(shown) if line.state == DOWN} - set(document.dead)
     awaited = [needed(where, where.new, down) for _, where in moving] + [
         needed(document.assignments[partition], document.target[partition], down) for partition in waiting]
     for number in sorted(down):

@@ -313,7 +313,9 @@ def cluster(node):
         lines += transfers(node.cluster)
         lines += [(f"data_centre{number}", centre._asdict())
                   for number, centre in enumerate(centres_of(coordinator))]
-    return [*lines, ("broken_invariant", coordinator.env.broken_invariant or ""), *user_sharing(node)]
+    lines += [("broken_invariant", coordinator.env.broken_invariant or ""), *user_sharing(node)]
+    return [*lines, ("clock_agreed", int(node.cluster.timekeeper.agreed)),
+            ("moves_obstacle", node.cluster.moves_obstacle())]
 
 
 def user_sharing(node):

@@ -31,6 +31,7 @@ class Moving(Cluster):
     def make(self, number, wiped=False):
         node = super().make(number, wiped)
         node.whole.moves.propose = self.decide
+        node.whole.moves.offer = lambda steps, pause_ms: False
         return node
 
     def decide(self, change, done=lambda sentence: None):

@@ -36,6 +36,13 @@ PATIENCE_MS = 60_000
 class CountedNode(ExpiringNode):
     send_frame, watch = ServingNode.send_frame, ServingNode.watch
 
+    def let_clients_go_on(self, traffic):
+        """Commands that poll, such as WAIT, do so in every turn."""
+        super().let_clients_go_on(traffic)
+        for connection in list(self.sockets.values()):
+            if connection.waiting == WAIT_TURN:
+                connection.resume()
+
     def keyspaces(self, shared):
         return [Keyspace(shared, number) for number in self.world.databases[:2]]
 

@@ -20,9 +20,13 @@ Sources: Ongaro, "Consensus: Bridging Theory and Practice", 2014, section 6.3.
 
 from cluster.placement.keys cimport PREFIX_BYTES, RECEIPT_NAME_BYTES, RECEIPTS
 from cluster.requests.remote cimport LANE_BITS
-from cluster.versions.sibling cimport Sibling
+from cluster.storage.store cimport FOUND, PENDING
+from cluster.versions.row cimport Row
 from cluster.versions.state cimport winner
+from cluster.versions.version cimport Version
 from libc.stdint cimport uint8_t
+
+from cluster.errors import NeedsDisk
 
 cdef enum:
     NUMBER_BYTES = 8
@@ -45,12 +49,13 @@ cpdef bytes receipt_key(int slot, int origin, uint64_t session, uint64_t number)
 
 cdef uint64_t number_in(View view, bytes key) except? 0:
     """Return the number of the last attempt that has a receipt under a key, or 0. Raises NeedsDisk."""
-    cdef Sibling receipt = winner(view.state(key))
+    cdef Row row
     cdef uint64_t number = 0
-    cdef uint8_t byte
-    if receipt is not None:
-        for byte in receipt.value[:NUMBER_BYTES]:
-            number = number << 8 | byte
+    cdef int i, answer = view.find(key, &row)
+    if answer == PENDING:
+        raise NeedsDisk
+    for i in range(min(row.value_bytes, <int>NUMBER_BYTES) if answer == FOUND else 0):
+        number = number << 8 | <uint8_t>row.value[i]
     return number
 
 
@@ -72,8 +77,12 @@ def settle(View view, bytes key, uint64_t number):
 
 cdef int write(View view, bytes key, uint64_t number, bytes outcome) except -1:
     cdef uint8_t[NUMBER_BYTES] text
+    cdef Version receipt = Version.__new__(Version)
     put_big_endian(text, number, NUMBER_BYTES)
-    view.put_blind(key, (<char*>text)[:NUMBER_BYTES] + outcome, False, view.clock.now_ms + RECEIPT_MS)
+    receipt.key, receipt.value = key, (<char*>text)[:NUMBER_BYTES] + outcome
+    receipt.hlc, receipt.actor = view.stamp_blind(key), view.actor
+    receipt.deadline_ms = view.clock.now_ms + RECEIPT_MS
+    view.written[key] = receipt
     return 0
 
 

@@ -328,7 +328,8 @@ cdef class RoutedJob(Task):
             self.reads = job.further_reads(self.node) if job.is_batch and not job.is_single() else []
         if self.receipts is not None:
             self.keys = [*self.keys, *self.receipts.values()]
-            self.reads = [*self.reads, *self.receipts.values()]
+            if self.coordinator.roster.plan_of(<bytes>locked[0]).count > 1:    # or they are at hand
+                self.reads = [*self.reads, *self.receipts.values()]
         self.runs_script = job.may_run_script()
         self.gathers = type(job) is not Job and job.gathers
         self.is_impatient, self.is_noted = job.of_many or spans, job.taker is not NOBODY
@@ -383,6 +384,8 @@ cdef class RoutedJob(Task):
 
     cpdef list further_reads(self):
         cdef list keys = self.job.further_reads(self.node)
+        if self.receipts is not None:
+            keys += self.receipts.values()
         return keys if self.reads_ahead() else keys + self.job.reads(self.leader is not None)
 
     def named_keys(self):

@@ -20,7 +20,6 @@ from cluster.quorum.outcome import GIVEN_UP, MOVED_ON, NO_LOG
 from cluster.versions.causal import settled
 from resp_kv.commands.messages.report import with_lines
 from resp_kv.resp.encoding import elements_of
-from resp_kv.resp.values import Encoded
 from resp_kv.routing.execute.batch_job import TOO_LARGE
 
 cdef dict NOTHING_PUBLISHED = {}
@@ -67,18 +66,20 @@ cdef class IncomingJob(RoutedJob):
             raise StoreError(TOO_LARGE)
         cdef dict published = bundle_messages(self) if job.messages else NOTHING_PUBLISHED
         if len(self.receipts) == 1:
-            replies = dict.fromkeys(self.receipts, reply)
+            replies = dict.fromkeys(self.receipts)
         else:
             replies = {partition: [] for partition in self.receipts} if job.messages else {
                 roster.plan_of(<bytes>key).partition: [] for key in view.written}
             for partition, one in zip(job.partition_of_each(self.node, roster), elements_of(reply.text)):
                 if partition in replies:
-                    (<list>replies[partition]).append(Encoded(one))
+                    (<list>replies[partition]).append(one)
         for partition, key in self.receipts.items():
             if partition in replies:
-                text = encoded_reply(replies[partition], job.resp == 3)
                 if len(self.receipts) == 1:
-                    text = job.report.for_receipt(text, RECEIPT_REPLY_BYTES_MAX)
+                    text = job.report.for_receipt(encoded_reply(reply, job.resp == 3),
+                                                  RECEIPT_REPLY_BYTES_MAX)
+                else:
+                    text = array_of(replies[partition])
                 if published is None or len(text) > RECEIPT_REPLY_BYTES_MAX:
                     text = None
                 elif published and partition in published:
@@ -129,6 +130,13 @@ cdef class IncomingJob(RoutedJob):
         if execution.retry == RETRY_ELSEWHERE:
             return self.command.decline(error)
         return self.command.answer(None, error)
+
+
+cdef bytes array_of(list elements):
+    """Return the array of encoded elements. Most partitions of a batch have one."""
+    if len(elements) == 1:
+        return b"*1\r\n" + <bytes>elements[0]
+    return b"*%d\r\n" % len(elements) + b"".join(elements)
 
 
 cdef dict bundle_messages(IncomingJob incoming):

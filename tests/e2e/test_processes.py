@@ -55,6 +55,7 @@ def test_each_serves_every_key(pair):
     with redis.RedisCluster("127.0.0.1", pair.port) as client:
         assert sorted(node.port for node in client.get_nodes()) == [pair.port + 1, pair.port + 2]
         assert sum(int(client.get(f"k{number}")) for number in range(100)) == sum(range(100)) + 1
+    assert "2 members" in pair.log and "of 3 copies" not in pair.log
 
 
 def test_one_that_dies_comes_back(pair):

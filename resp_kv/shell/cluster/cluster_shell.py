@@ -308,7 +308,9 @@ class ClusterShell(Events):
             log.info("epoch %d: %s%s", document.epoch, sentence, at)
         if before is None or (before.members, before.target, before.replication) != (
                 document.members, document.target, document.replication):
-            if shortage := redundancy_of(document).shortage:
+            machines = {document.members[number].holder.server for number in document.present}
+            is_one_server = self.config.get("shared-port") and len(machines) == 1
+            if not is_one_server and (shortage := redundancy_of(document).shortage):
                 log.warning("epoch %d: %s", document.epoch, shortage)
 
     def on_change(self, member, before, now):

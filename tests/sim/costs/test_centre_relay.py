@@ -53,7 +53,7 @@ def test_a_set_crosses_once(dcs):
 @pytest.mark.parametrize("commands_of, database", [(one_mset, 0), (one_set, 1)])
 def test_bundles_and_entries_cross_once(commands_of, database):
     with simulated("aaabbb", 70, jitter=0.2) as cluster:
-        for level in ("LOCAL_QUORUM", "ONE"):
+        for level in LEVELS:
             assert 1 <= write_from_a(cluster, level, commands_of, database)[1] <= 1.5, level
 
 

@@ -153,6 +153,6 @@ JOB_FENCE = Timer(1000, 1)             # for a job's messages, before its reply 
 BUNDLE = Timer(200, 0.5)               # for a leader's bundle; less than its lease, so the next one is later
 COPIES = Timer(200, 1)                 # for the copies of a failed leader's bundle to arrive
 REGISTRATION = Timer(200, 1)           # for a replica to confirm that it tells of a partition's changes
-ANNOUNCEMENT = Timer(250, 0.5)         # a replica's note waits for the leader for one or two of these
+ANNOUNCEMENT = Timer(250, 0.5)         # for a leader to announce a write, before a replica's note of it counts
 EXPIRY_AGREED = Timer(250, 0.5)        # for the other replicas' votes, before tracking clients are told
 EXPIRY_VOTES = Timer(2000, 1)          # for the same, before a replica reads the key

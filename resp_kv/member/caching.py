@@ -26,6 +26,7 @@ A key that expires is changed by nobody. Its replicas tell of that separately (e
                           key ALL: anything may have changed
 """
 
+from collections import deque
 from collections.abc import Iterator, Mapping
 from functools import partial
 from struct import Struct
@@ -47,6 +48,7 @@ from resp_kv.messages.reports import CHANGED, FLUSHED, REWRITTEN, Line
 ALL, NOTES, ANNOUNCED = b"all", b"notes", b"announced"
 HEADER = Struct("<QQBBI")
 KEY, SILENT_KEY, DATABASE = range(3)       # forms. A SILENT_KEY was stored anew, but looks as it did before
+DISTANT_CHECKS = 8
 COVERED_MAX = 50_000                       # keys of one generation; two are remembered
 FRAME_BYTES = 1 << 20
 ANY_DEADLINE = -1
@@ -69,7 +71,7 @@ class Caching(PeerProtocol):
         self.covered: dict[Name, tuple[int, int]] = {}         # (hlc, deadline_ms) up to which it was told
         self.covered_before: dict[Name, tuple[int, int]] = {}
         self.unannounced: dict[Name, tuple[int, int]] = {}     # the same of notes, since the last check
-        self.unannounced_before: dict[Name, tuple[int, int]] = {}
+        self.unannounced_before: deque[dict[Name, tuple[int, int]]] = deque()      # of each earlier check
         self.has_timer = self.was_wanted = False
         self.roster = coordinator.roster
         self.served: set[int] = set()      # members that listened when their connection last stood
@@ -250,7 +252,7 @@ class Caching(PeerProtocol):
         if hlc >= self.covered.get(name, (0, 0))[0]:
             self.covered[name] = hlc, deadline_ms
         if len(self.covered) >= COVERED_MAX:
-            for unannounced in (self.unannounced, self.unannounced_before):
+            for unannounced in (self.unannounced, *self.unannounced_before):
                 for other in [other for other, note in unannounced.items() if self.is_covered(other, *note)]:
                     del unannounced[other]
             self.covered_before, self.covered = self.covered, {}
@@ -266,19 +268,26 @@ class Caching(PeerProtocol):
     def told_of(self, name: Name) -> tuple[int, int]:
         return self.covered.get(name) or self.covered_before.get(name, (0, 0))
 
+    @property
+    def checks(self) -> int:
+        """How often notes are checked within their wait. A long wait must not also be overrun by much."""
+        return DISTANT_CHECKS if self.relay.timers.farthest_ms else 1
+
     def set_timer(self) -> None:
-        if not self.has_timer and (self.unannounced or self.unannounced_before):
+        if not self.has_timer and (self.unannounced or any(self.unannounced_before)):
             self.has_timer = True
-            wait_ms = self.relay.timers.anywhere(timers.ANNOUNCEMENT)
+            wait_ms = self.relay.timers.anywhere(timers.ANNOUNCEMENT) // self.checks
             self.observers.node.host.call_later(wait_ms, self.check_unannounced)
 
     def check_unannounced(self) -> None:
         """In a whole database every read sees an entry that one replica has applied, so the notes of the
         other replicas add nothing. Elsewhere a majority may still lack it."""
         self.has_timer = False
-        overdue = [(name, note) for name, note in self.unannounced_before.items()
+        self.unannounced_before.append(self.unannounced)
+        self.unannounced = {}
+        due = [self.unannounced_before.popleft() for _ in range(len(self.unannounced_before) - self.checks)]
+        overdue = [(name, note) for notes in due for name, note in notes.items()
                    if not self.is_covered(name, *note) and not self.precedes_registration(name, note[0])]
-        self.unannounced_before, self.unannounced = self.unannounced, {}
         if any(key is None for (_, key), _ in overdue):
             self.tracking.flushed()
         for (database, key), note in overdue:

@@ -123,6 +123,20 @@ def test_users_belong_to_one_node(clients):
 
 
 @pytest.mark.long
+def test_a_node_that_wakes_publishes_to_a_subscription_that_was_confirmed_without_it(cluster):
+    publisher, _ = connection_to(cluster[2])
+    cluster.freeze(2)
+    publisher.send_command("PING")         # so that this socket is read before that of the other node
+    subscriber, _ = connection_to(cluster[0], "SUBSCRIBE", "late")
+    assert subscriber.read_response() == [b"subscribe", b"late", 1]
+    publisher.send_command("PUBLISH", "late", "first")
+    cluster.thaw(2)
+    assert subscriber.read_response() == [b"message", b"late", b"first"]
+    for connection in (publisher, subscriber):
+        connection.disconnect()
+    cluster.mend()
+
+
 def test_a_frozen_node_is_waited_for_once_and_a_restarted_one_gets_the_scripts(cluster, clients):
     cluster.freeze(2)
     shas, end = [], time.monotonic() + 3

@@ -25,7 +25,7 @@ class Contacts:
         one, other = link.source, link.target
         return (link.open and link.peer == receiver.generation and not self.network.cut[one][other]
                 and self.network.slow[one][other] == 1
-                and link.last_us[0] < self.world.loop.now_us + QUEUED_US_MAX)
+                and link.last_us[0] < self.world.loop.now_us + QUEUED_US_MAX + 1000 * self.world.way_ms)
 
     def is_prompt(self, one, other, since_ms):
         """Return whether both machines have run since then, with a sound connection each way."""

@@ -19,7 +19,7 @@ from tests.sim.listeners.connection import Connection
 from tests.sim.listeners.world import LOOK_MS, ListenerWorld
 from tests.sim.transactions.checker import Anomaly
 
-PROMPT_MS = 170                 # the manual's tenth of a second, a cold read, and the way of the frames
+PROMPT_MS = 170                 # the manual's tenth of a second, a cold read, and the way of near frames
 FIRST_MS = 400
 
 
@@ -46,8 +46,8 @@ class Subscriber:
 
     def look(self):
         if self.connection is not None and self.connection.node is not None:
-            self.note_contacts(self.world.now_ms - LOOK_MS)
-            self.check_prompt(self.world.now_ms - PROMPT_MS)
+            self.note_contacts(self.world.now_ms - LOOK_MS - 2 * self.world.way_ms)      # a greeting and its answer
+            self.check_prompt(self.world.now_ms - PROMPT_MS - self.world.way_ms)
         elif self.world.now_ms >= FIRST_MS:
             self.heard, self.since_ms, self.met_ms = defaultdict(list), inf, {}
             if self.machine.node is not None:

@@ -92,7 +92,7 @@ class Subscription:
         source, serial, sent_ms = map(int, text.split())
         if serial <= self.last_of.get(source, -1):
             raise Anomaly(f"{self} gets {text} twice, or out of order")
-        way_ms = ARRIVAL_MS + 2 * options.distance_ms + 20 * options.delay_ms
+        way_ms = ARRIVAL_MS + self.world.way_ms + 20 * options.delay_ms
         if options.layout == "calm" and sent_ms < self.began_ms - way_ms:
             raise Anomaly(f"{self} gets {text} from before its time, which began at {self.began_ms} ms")
         self.last_of[source] = serial

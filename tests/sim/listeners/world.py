@@ -27,6 +27,7 @@ class ListenerWorld(BankWorld):
         super().__init__(replace(options, canary=""), keep_trace)
         self.watching, self.drawing = CANARIES[options.canary], self.stream("listening")
         self.skew_ms = 2 * (options.offset_ms + options.drift * DRIFTING_MS + 1)
+        self.way_ms = options.distance_ms * (1 + options.jitter)       # of a frame between centres, at most
         self.written = [WrittenKey(self, number) for number in range(self.key_count)]
         self.keys = [key.placed for key in self.written]
         self.contacts, self.judged, self.listeners = Contacts(self), Counter(), []

@@ -147,7 +147,7 @@ class Caching(PeerProtocol):
 
     def shares_of(self, members: list[int], changes: list[Change]) -> dict[int, list[Change]]:
         """Return the changes that each of the members is to hear of."""
-        if not (members and self.registry.wanted and self.roster.plans):
+        if not (members and self.roster.plans) or self.registry.want_all(members, changes):
             return dict.fromkeys(members, changes)
         shares: dict[int, list[Change]] = {member: [] for member in members}
         for change in changes:
@@ -189,12 +189,14 @@ class Caching(PeerProtocol):
         if not self.is_wanted:
             return
         has_weak_readers = self.tracking.has_weak_readers()
+        are_tracked = self.registrations.covers_all(notes)
+        has_fallbacks = self.has_fallbacks
         late_hlc = first_timestamp(self.clock.now_ms - self.clock.drift_ms_max)
         for hlc, deadline_ms, database, form, key in notes:
-            if form != DATABASE and not self.registrations.covers(stored_key(database, key)):
+            if not (are_tracked or form == DATABASE or self.registrations.covers(stored_key(database, key))):
                 continue                   # its announcement has been withheld
             name = database, None if form == DATABASE else key
-            may_wait = hlc > (0 if is_whole(database) or not self.has_fallbacks else late_hlc)
+            may_wait = hlc > (0 if not has_fallbacks or is_whole(database) else late_hlc)
             if has_weak_readers or not may_wait:
                 self.invalidate(name, weak_readers_only=may_wait)
             if may_wait and not self.is_covered(name, hlc, deadline_ms) and not self.is_old(database, hlc):

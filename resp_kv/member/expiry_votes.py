@@ -34,7 +34,6 @@ from cluster.requests.request import Sink
 from cluster.timing import timers
 from resp_kv.commands.portions import portions
 from resp_kv.member.expired_copies import ExpiredCopies, Expiry
-from resp_kv.member.interest.outbox import Outgoing
 from resp_kv.member.interest.registry import Registry
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
 from resp_kv.messages.audience import members_in
@@ -152,7 +151,7 @@ class ExpiryVotes(PeerProtocol):
                 if topics:
                     body = encode([expiry])
                     size = len(body) + sum(map(len, names))
-                    outbox.keep(Outgoing(topics, EXPIRED_KIND, kind, body, size, members))
+                    outbox.keep(topics, EXPIRED_KIND, kind, body, size, members)
         return receivers
 
     def send_to(self, member: int, kind: bytes, expired: list[Expiry]) -> None:

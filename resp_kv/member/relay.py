@@ -18,7 +18,7 @@ from cluster.bus.wire import frame_of
 from cluster.timing import timers
 from resp_kv.errors import CommandError
 from resp_kv.member.interest.counts import SharedCounts
-from resp_kv.member.interest.outbox import MESSAGE_BYTES_MAX, Outbox, Outgoing
+from resp_kv.member.interest.outbox import MESSAGE_BYTES_MAX, Outbox
 from resp_kv.member.protocol import PeerProtocol
 from resp_kv.messages.arrivals import Arrivals
 from resp_kv.messages.channels import (
@@ -55,7 +55,7 @@ class Relay(PeerProtocol):
         self.arrivals = Arrivals(self)
         self.outbox = Outbox(local)
         self.counts = SharedCounts(local, self.outbox)
-        self.channels.notice = self.announce
+        self.channels.notice = self.announce_channels
 
     def frames(self):
         return {"L": self.heard_listening, "B": self.heard}
@@ -70,6 +70,10 @@ class Relay(PeerProtocol):
         for protocol in self.protocols:
             kinds |= protocol.kinds_wanted()
         return kinds
+
+    def announce_channels(self):
+        if self.channels.kinds_wanted & ~self.told:
+            self.announce()
 
     def announce(self):
         """Clients here listen to something: the others hear of a new kind at once."""
@@ -169,11 +173,7 @@ class Relay(PeerProtocol):
                 self.send_one(member, kind, channel, message)
         elif self.channels.held is None:         # or else the channels hold it for all nodes
             topic = PLAIN if kind == PLAIN_KIND else SHARD, channel
-            self.outbox.send(Outgoing((topic,), kind, channel, message, len(channel) + len(message)))
-
-    def send_to_listeners(self, topics, kind, key, body, size):
-        """Send a frame where clients listen to any of these channels, and return those members as bits."""
-        return self.outbox.send(Outgoing(topics, kind, key, body, size))
+            self.outbox.send((topic,), kind, channel, message, len(channel) + len(message))
 
     def send_one(self, member, kind, channel, message):
         return self.send(member, frame_of("B", channel, message, flags=kind))

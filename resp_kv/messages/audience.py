@@ -20,27 +20,32 @@ class Audience:
         self.last_fitting = None         # a PUBLISH asks twice: for its receivers, and for its reply
 
     def heard(self, member, counts):
-        """[(kind, name, how many), ...] of a member."""
-        known = self.members.setdefault(member, defaultdict(dict))
-        for kind, name, count in counts:
-            self.change(member, kind, name, known[kind].pop(name, 0), count)
+        """Take [(kind, name, how many, since when), ...] of a member. Return {(kind, name): since when} of
+        the names that are new there."""
+        known, bit, new = self.members.setdefault(member, defaultdict(dict)), 1 << member, {}
+        self.last_fitting = None
+        for kind, name, count, began_ms in counts:
+            totals, holders, before = self.totals[kind], self.holders[kind], known[kind].pop(name, 0)
+            if total := totals.get(name, 0) + count - before:
+                totals[name] = total
+                holders[name] = holders.get(name, 0) | bit if count else holders[name] & ~bit
+            elif before:
+                del totals[name], holders[name]
             if count:
                 known[kind][name] = count
+                if not before:
+                    new[kind, name] = began_ms
+        return new
 
     def forget(self, member):
-        for kind, names in self.members.pop(member, {}).items():
-            for name, count in names.items():
-                self.change(member, kind, name, count, 0)
+        self.remove(member, self.topics_of(member))
+        del self.members[member]
 
-    def change(self, member, kind, name, before, count):
-        self.last_fitting = None
-        others = self.holders[kind].pop(name, 0) & ~(1 << member)
-        if total := self.totals[kind].pop(name, 0) + count - before:
-            self.totals[kind][name] = total
-            self.holders[kind][name] = others | bool(count) << member
+    def remove(self, member, topics):
+        self.heard(member, [(kind, name, 0, 0) for kind, name in topics])
 
     def topics_of(self, member):
-        return {(kind, name) for kind, names in self.members.get(member, {}).items() for name in names}
+        return [(kind, name) for kind, names in self.members.get(member, {}).items() for name in names]
 
     def count(self, kind, name):
         """How many listen to a channel, or to exactly this pattern."""

@@ -86,7 +86,7 @@ class JobMessages:
             elif one.kind == KEY_EVENT_KIND:
                 receivers |= self.key_events.send(one.channel, one.text, one.slot)
             else:
-                receivers |= self.node.relay.send_to_listeners(
+                receivers |= self.node.relay.outbox.send(
                     (one.topic,), one.kind, one.channel, one.text, len(one.channel) + len(one.text))
                 publish = self.channels.publish if one.kind == PLAIN_KIND else self.channels.publish_to_shard
                 publish(one.channel, one.text)
@@ -95,7 +95,7 @@ class JobMessages:
     def send_bundle(self, bundle: Bundle) -> int:
         """A copy for a node that has begun to listen since would come behind later commits."""
         relay, messages = self.node.relay, bundle.messages
-        receivers: int = relay.send_to_listeners(
+        receivers: int = relay.outbox.send(
             [one.topic for one in messages], BUNDLE_KIND, bundle.name, partial(self.body_for, messages),
             bundle.size())
         reached = list(members_in(receivers))

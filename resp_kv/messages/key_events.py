@@ -36,7 +36,7 @@ class KeyEvents:
     def send(self, channel: bytes, message: bytes, slot: int) -> int:
         """The same for an event of a slot that is held no longer. Return the members that get it, as bits."""
         view = self.node.cluster
-        receivers: int = self.node.relay.send_to_listeners(
+        receivers: int = self.node.relay.outbox.send(
             ((PLAIN, channel),), KEY_EVENT_KIND, channel, partial(self.body_for, slot, message),
             len(channel) + len(message))
         if view is None:

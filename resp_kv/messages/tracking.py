@@ -11,7 +11,7 @@ meanwhile stands behind its reply, and the key stays remembered. What a script r
 it is compared with the keys that have changed meanwhile. member/caching.py tells a node of changes.
 """
 
-from collections import Counter
+from collections import defaultdict
 from contextlib import contextmanager
 
 from cluster.placement.keys import slot_of
@@ -64,7 +64,8 @@ class Tracking:
         self.keys_by_slot = None         # on a cluster: how many keys of `readers` each slot has, if any
 
     def count_slots(self):
-        self.keys_by_slot = Counter(map(slot_of, self.readers))
+        """Call it before any client has read."""
+        self.keys_by_slot = defaultdict(int)
 
     def leave(self, client):
         """It is not told any more. (What it has read is forgotten when it changes, or nobody is left.)"""

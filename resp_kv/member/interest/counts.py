@@ -32,6 +32,8 @@ SURPLUS_MAX = 10_000               # names of a listing beyond those that have l
 LETTERS = {PLAIN: b"c", PATTERN: b"p", SHARD: b"s"}
 KINDS = {letter: kind for kind, letter in LETTERS.items()}
 
+Count = tuple[str, bytes, int, int]        # kind, name, how many listen, and since when
+
 
 @dataclass(slots=True)
 class Listing:
@@ -65,11 +67,12 @@ class SharedCounts(PeerProtocol):
         """Others hear of it at once, unless there are many: a client may leave ten thousand channels."""
         if len(name) > MESSAGE_BYTES_MAX:
             return
-        if self.channels.count_here(kind, name):
-            self.began_ms.setdefault((kind, name), self.local.coordinator.clock.now_ms)
+        topic = kind, name
+        if name in self.channels.listeners[kind]:
+            self.began_ms.setdefault(topic, self.local.coordinator.clock.now_ms)
         else:
-            self.began_ms.pop((kind, name), None)
-        self.changed[kind, name] = None
+            self.began_ms.pop(topic, None)
+        self.changed[topic] = None
         self.changes += 1
         if self.changes <= CHANGES_AT_ONCE:
             self.tell_changes()
@@ -149,7 +152,7 @@ class SharedCounts(PeerProtocol):
         if key == ASK:
             self.begin_listing(member)
             return
-        lines = decoded(body, 1)
+        lines = decoded(body, has_times=False)
         if key == ALL:
             self.on_member_lost(member)
             self.listed.add(member)
@@ -157,31 +160,30 @@ class SharedCounts(PeerProtocol):
         self.take(member, lines)
 
     def heard_interest(self, member: int, key: bytes, body: bytes) -> None:
-        lines = decoded(body, 2)
+        lines = decoded(body, has_times=True)
         if key in (FIRST, ALL):
             self.listed.add(member)
-            self.unlisted[member] = self.audience.topics_of(member)
+            self.unlisted[member] = set(self.audience.topics_of(member))
         elif key not in (MORE, LAST) and not key.isdigit():
             raise BadFrame("damaged counts of listeners")
         if member not in self.listed:
             return
-        began_ms = {topic: at_ms for topic, (count, at_ms) in lines.items()
-                    if count and not self.audience.count_at(member, *topic)}
-        self.take(member, lines)
+        began_ms = self.take(member, lines)
         if key.isdigit():
             self.outbox.note_changes(member, began_ms, int(key))
         elif member in self.unlisted:
-            self.unlisted[member].difference_update(lines)
+            self.unlisted[member].difference_update([line[:2] for line in lines])
             self.outbox.note_listed(member, began_ms, is_last=key in (LAST, ALL))
             if key in (LAST, ALL):
-                self.take(member, {topic: [0] for topic in sorted(self.unlisted.pop(member))})
+                self.audience.remove(member, self.unlisted.pop(member))
 
-    def take(self, member: int, lines: dict[Topic, list[int]]) -> None:
-        counts = [(kind, name, numbers[0]) for (kind, name), numbers in lines.items()]
-        self.audience.heard(member, counts)
-        for kind, name, count in counts:
+    def take(self, member: int, lines: list[Count]) -> dict[Topic, int]:
+        """Return the times of the names that are new at this member."""
+        began_ms: dict[Topic, int] = self.audience.heard(member, lines)
+        for kind, name, count, _ in lines if self.channels.listeners[SHARD] else ():
             if kind == SHARD and count and self.channels.count_here(SHARD, name):
                 self.channels.shard_is_shared(name)
+        return began_ms
 
     def on_member_lost(self, member: int) -> None:
         self.audience.forget(member)
@@ -202,13 +204,16 @@ def batches(topics: Iterable[Topic]) -> Iterator[list[Topic]]:
     yield batch
 
 
-def decoded(body: bytes, width: int) -> dict[Topic, list[int]]:
-    """Return the `width` numbers of each name. Raises BadFrame."""
+def decoded(body: bytes, *, has_times: bool) -> list[Count]:
+    """Raises BadFrame."""
     try:
         lines, used = decoded_commands(body)
-        found = {(KINDS[letter], name): list(map(int, words)) for letter, name, *words in lines}
+        if has_times:
+            found = [(KINDS[letter], name, int(count), int(at_ms)) for letter, name, count, at_ms in lines]
+        else:
+            found = [(KINDS[letter], name, int(count), 0) for letter, name, count in lines]
     except (ProtocolError, ValueError, KeyError) as error:
         raise BadFrame(f"damaged counts of listeners: {error}") from None
-    if used != len(body) or any(len(numbers) != width or numbers[0] < 0 for numbers in found.values()):
+    if used != len(body) or [line for line in found if line[2] < 0]:
         raise BadFrame("damaged counts of listeners")
     return found

@@ -15,107 +15,32 @@ A member is served *by kind*, and gets all messages if it has any subscriber, un
 Sets of members are integers here, with a bit for each.
 """
 
-from collections import deque
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from itertools import takewhile
 from typing import Any
 
 from cluster.placement.cluster_version import MESSAGES_BY_INTEREST
 from cluster.placement.document import Document
 from cluster.timing import timers
+from resp_kv.member.interest.sending import Outgoing, Sender
 from resp_kv.member.protocol import PeerProtocol
-from resp_kv.messages.audience import members_in
-from resp_kv.messages.channels import PATTERN, PLAIN, PLAIN_KIND, SHARD_KIND, Topic
+from resp_kv.messages.channels import PATTERN, PLAIN, Topic
 from resp_kv.pattern import matches
 
 MESSAGE_BYTES_MAX = 32 << 20       # half of what a frame may have
 KEPT_MS = 10_000
-KEPT_BYTES_MAX = 4 << 20           # the last message is kept, whatever its size
-OVERHEAD_BYTES = 400               # of a kept message
 SKEW_MS = 500
 STALL_MS = 800                     # between two ticks: more than at rest, and less than a confirmation waits
 
-Body = bytes | Callable[[int], bytes]      # the latter makes it for a member
 
-
-@dataclass(slots=True)
-class Outgoing:
-    """A `B` frame for those who listen to any of its `topics`, which are plain or shard channels."""
-
-    topics: Sequence[Topic]
-    kind: int
-    key: bytes
-    body: Body
-    size: int
-    receivers: int = 0
-    unsent: int = 0                # those of them to which there has been no connection
-    at_ms: int = 0
-    number: int = 0
-
-
-class Outbox(PeerProtocol):
+class Outbox(Sender, PeerProtocol):
     """`local` is the LocalMember. `known` are the members of which this node knows all subscriptions."""
 
     def __init__(self, local: Any) -> None:
-        self.local = local
-        self.env = local.env
-        self.audience = local.node.channels.elsewhere
-        self.is_selective = False
+        super().__init__(local)
         self.known = 0
-        self.by_kind = 0
-        self.ticked_ms: int = self.env.steady_ms()
-        self.caught_up_ms = 0                          # until then news from a stall may be unread
-        self.kept: deque[Outgoing] = deque()
-        self.kept_bytes = 0
-        self.number = 0                                # of the last message
-        self.settled: dict[int, int] = {}              # member -> that number when its last news came
+        self.stalled_ms = self.env.steady_ms() + STALL_MS
+        self.settled: dict[int, int] = {}              # member -> the last message before its last news
         self.newest_ms: dict[int, int] = {}            # member -> the time of its last subscription by then
-        self.late: dict[int, dict[Topic, tuple[int, int]]] = {}    # member -> after which time and number
-
-    def send(self, message: Outgoing) -> int:
-        """Send a message, and return its receivers."""
-        if self.late:
-            self.send_late()
-        self.keep(message)
-        message.receivers = self.receivers_of(message.topics, message.at_ms)
-        for member in members_in(message.receivers):
-            self.send_to(member, message)
-        return message.receivers
-
-    def receivers_of(self, topics: Sequence[Topic], now_ms: int) -> int:
-        is_current = self.is_selective and self.caught_up_ms <= now_ms < self.ticked_ms + STALL_MS
-        by_kind = self.by_kind if is_current else ~0
-        receivers = 0
-        for kind, channel in topics if self.is_selective else ():
-            receivers |= self.audience.holders[kind].get(channel, 0)
-            if kind == PLAIN and self.audience.holders[PATTERN]:
-                receivers |= self.audience.fitting(PATTERN, channel)[1]
-        if by_kind:
-            wanted = sum({PLAIN_KIND if kind == PLAIN else SHARD_KIND for kind, _ in topics})
-            for member, kinds in self.local.relay.listening.items():
-                if kinds & wanted:
-                    receivers |= by_kind & 1 << member
-        return receivers
-
-    def send_to(self, member: int, message: Outgoing) -> None:
-        if member in self.local.outgoing:
-            body = message.body if isinstance(message.body, bytes) else message.body(member)
-            self.local.relay.send_one(member, message.kind, message.key, body)
-        else:
-            message.unsent |= 1 << member
-
-    def keep(self, message: Outgoing) -> None:
-        """Keep a message for the members that are not among its receivers, and may turn out to want it."""
-        if not self.is_selective:
-            return
-        self.number += 1
-        message.number = self.number
-        message.at_ms = self.env.steady_ms()
-        self.kept_bytes += message.size + OVERHEAD_BYTES
-        while self.kept_bytes > KEPT_BYTES_MAX and self.kept:
-            self.kept_bytes -= self.kept.popleft().size + OVERHEAD_BYTES
-        self.kept.append(message)
 
     # -- what members tell of their subscriptions ---------------------------------------------
 
@@ -141,12 +66,15 @@ class Outbox(PeerProtocol):
 
     def note_late(self, member: int, began_ms: dict[Topic, int], patience_ms: int, number: int) -> None:
         """Late news comes in bursts, and one search of the kept messages serves them all."""
-        self.newest_ms[member] = max([self.newest_ms.get(member, 0), *began_ms.values()])
+        if not began_ms:
+            return
+        self.newest_ms[member] = max(self.newest_ms.get(member, 0), *began_ms.values())
         if not self.kept or number == self.number:
             return
         offset_ms = patience_ms - SKEW_MS + self.env.steady_ms() - self.local.coordinator.clock.now_ms
+        last_ms = self.kept[-1].at_ms - offset_ms
         for topic, at_ms in began_ms.items():
-            if at_ms + offset_ms < self.kept[-1].at_ms:
+            if at_ms < last_ms:
                 if not self.late:
                     self.env.call_later(0, self.send_late)
                 self.late.setdefault(member, {})[topic] = at_ms + offset_ms, number
@@ -160,7 +88,7 @@ class Outbox(PeerProtocol):
                 if member == without:
                     message.unsent |= 1 << member
                 else:
-                    self.send_to(member, message)
+                    self.send_to([member], message)
 
     def missed_by(self, member: int, starts: dict[Topic, tuple[int, int]]) -> list[Outgoing]:
         def is_owed(message: Outgoing, topic: Topic) -> bool:
@@ -178,11 +106,10 @@ class Outbox(PeerProtocol):
 
     def tick(self) -> None:
         now_ms = self.env.steady_ms()
-        if now_ms >= self.ticked_ms + STALL_MS:
+        if now_ms >= self.stalled_ms:
             self.caught_up_ms = now_ms + self.env.timers.anywhere(timers.UNREAD_NEWS)
-        self.ticked_ms = now_ms
-        while self.kept and self.kept[0].at_ms < now_ms - KEPT_MS:
-            self.kept_bytes -= self.kept.popleft().size + OVERHEAD_BYTES
+        self.stalled_ms = now_ms + STALL_MS
+        self.forget_before(now_ms - KEPT_MS)
 
     def on_document(self, document: Document) -> None:
         self.is_selective = document.cluster_version >= MESSAGES_BY_INTEREST
@@ -190,7 +117,7 @@ class Outbox(PeerProtocol):
     def on_connected(self, member: int) -> None:
         self.send_late(without=member)
         for message in self.take_unsent(member):
-            self.send_to(member, message)
+            self.send_to([member], message)
 
     def on_member_lost(self, member: int) -> None:
         """It may return as another process, so its next listing decides what it is owed."""

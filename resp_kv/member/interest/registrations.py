@@ -20,8 +20,9 @@ from cluster.placement.document import Document
 from cluster.placement.keys import PREFIX_BYTES
 from cluster.timing import timers
 from resp_kv.commands.portions import UNTIL_WOKEN
+from resp_kv.member.interest.partitions import partitions_changed, partitions_read
 from resp_kv.member.interest.registry import decoded, encoded
-from resp_kv.member.interest.scopes import Commands, Scope, Scopes
+from resp_kv.member.interest.scopes import Commands, Scope, Scopes, numbers_in
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
 from resp_kv.messages.channels import CACHED_KIND, REGISTER_KIND, REGISTERED_KIND
 
@@ -36,7 +37,6 @@ class Registration:
     awaited: set[int]
     opened_ms: int                             # from when on clients may have read, once nobody is awaited
     began_hlc: dict[int, int]                  # member -> its clock when it confirmed in time
-    is_used: bool = True                       # since the last review
     waiting: dict[Any, None] = field(default_factory=dict)         # clients
 
 
@@ -55,6 +55,7 @@ class Registrations(PeerProtocol):
         self.unconfirmed: dict[Scope, Registration] = {}           # those that some member has yet to confirm
         self.partitions = 0                                        # the keys of `entries`, by their type
         self.prefixes: tuple[bytes, ...] = ()
+        self.used = 0                                  # partitions, since the last review
         self.serial: int = self.node.now_ms << 16      # of the next frames; answers to the last run may come
         self.untold: set[int] = set()                  # members
         self.unanswered: dict[int, int] = {}           # member -> the serial of the last frame to it
@@ -75,6 +76,11 @@ class Registrations(PeerProtocol):
         return not self.is_selective or self.roster.plan_for(stored).partition in self.entries or (
             stored.startswith(self.prefixes, PREFIX_BYTES))
 
+    def covers_all(self, changes: list[Any]) -> bool:
+        """Return whether their partitions alone show that of all these changes."""
+        partitions = partitions_changed(changes, len(self.roster.plans))
+        return b"" in self.entries or partitions & self.partitions == partitions
+
     def began_hlc(self, stored: bytes, member: int) -> int:
         """Return a member's clock at a moment when no client here tracked a key yet, or 0."""
         scopes = [self.roster.plan_for(stored).partition,
@@ -90,7 +96,7 @@ class Registrations(PeerProtocol):
         if tracker.broadcast:
             closed = self.require(self.scopes.of_broadcast(tracker)) if self.unconfirmed else []
         else:
-            closed = self.require(self.scopes.read_by(tracker, commands)) if tracker.remembers else []
+            closed = self.require_reads(tracker, commands) if tracker.remembers else []
         if closed and client not in closed[0].waiting:
             closed[0].waiting[client] = None
             if not self.stopped:
@@ -118,15 +124,21 @@ class Registrations(PeerProtocol):
         stopped, self.stopped = self.stopped, []
         for client in stopped:
             if (tracker := self.tracking.trackers.get(client)) is not None and not tracker.broadcast:
-                self.require(self.scopes.read_by(tracker, self.scopes.commands_ahead(client)))
+                self.require_reads(tracker, self.scopes.commands_ahead(client))
         self.tell()
+
+    def require_reads(self, tracker: Any, commands: Commands) -> list[Registration]:
+        partitions = partitions_read(tracker, self.node.keyspaces, commands, len(self.roster.plans))
+        self.used |= partitions
+        if not self.unconfirmed and partitions & self.partitions == partitions:
+            return []
+        return self.require(numbers_in(partitions))
 
     def require(self, scopes: Iterable[Scope]) -> list[Registration]:
         """Register these, and return the registrations that are not open yet."""
         closed = []
         for scope in scopes:
             registration = self.entries.get(scope) or self.begin(scope)
-            registration.is_used = True
             if registration.awaited:
                 closed.append(registration)
         return closed
@@ -163,13 +175,13 @@ class Registrations(PeerProtocol):
 
     def review(self) -> None:
         self.review_ms = self.env.monotonic_ms + REVIEW_MS
-        needed = self.scopes.needed()
+        needed = self.scopes.needed().union(numbers_in(self.used)) if self.was_tracked else ()
+        self.used = 0
         for scope, registration in list(self.entries.items()):
-            if not (scope in needed or registration.awaited or (registration.is_used and self.was_tracked)):
+            if not (scope in needed or registration.awaited):
                 del self.entries[scope]
                 self.unconfirmed.pop(scope, None)
                 self.untold.update(self.members_for(scope))
-            registration.is_used = False
         self.partitions = sum([1 << scope for scope in self.entries if isinstance(scope, int)])
         self.prefixes = tuple([scope for scope in self.entries if isinstance(scope, bytes)])
 

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 from cluster.bus.wire import BadFrame
 from cluster.placement.keys import PREFIX_BYTES
 from resp_kv.errors import ProtocolError
+from resp_kv.member.interest.partitions import partitions_changed
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
 from resp_kv.messages.channels import CACHED_KIND, REGISTER_KIND, REGISTERED_KIND
 from resp_kv.resp.encoding import decoded_commands, encoded_commands
@@ -51,6 +52,12 @@ class Registry(PeerProtocol):
         """Return the members that have tracking clients."""
         return [member for member, kinds in self.relay.listening.items() if kinds & CACHED_KIND]
 
+    def want_all(self, members: list[int], changes: list[Any]) -> bool:
+        """Return whether their partitions alone show that each member is to hear of all these changes."""
+        partitions = partitions_changed(changes, len(self.roster.plans))
+        return not [member for member in members
+                    if member in self.wanted and partitions & ~self.wanted[member].partitions]
+
     def choose(self, members: list[int], stored: bytes) -> list[int]:
         """Return those of the members that are to hear of a change. It counts as withheld from the others."""
         plan = self.roster.plan_for(stored)
@@ -69,7 +76,7 @@ class Registry(PeerProtocol):
 
     def heard(self, member: int, _key: bytes, body: bytes) -> None:
         (serial, epoch, partitions, unconfirmed), prefixes = decoded(body)
-        self.wanted[member] = Wanted(epoch, partitions, tuple(prefixes))
+        self.wanted[member] = Wanted(epoch, ~0 if b"" in prefixes else partitions, tuple(prefixes))
         now_ms = self.env.steady_ms()
         is_listening = self.relay.listening.get(member, 0) & CACHED_KIND
         withheld_ms = max(latest(self.withheld_ms, unconfirmed),

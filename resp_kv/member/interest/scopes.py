@@ -1,14 +1,12 @@
 """The partitions and prefixes that the tracking clients of this node need to hear of (registrations.py)."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Any
 
-from cluster.placement.databases import is_whole
-from cluster.placement.keys import KEY_BYTES_MAX, SLOTS, stored_key
+from cluster.placement.keys import SLOTS
 from resp_kv.commands.connections.transactions import in_databases
 from resp_kv.commands.table import row_of
 from resp_kv.errors import ProtocolError
-from resp_kv.messages.monitors import SCRIPTS
 from resp_kv.resp.encoding import decoded_commands
 
 PREFIX_BYTES_MAX = 256             # a longer prefix is registered by its beginning
@@ -27,22 +25,6 @@ class Scopes:
 
     def of_broadcast(self, tracker: Any) -> list[Scope]:
         return [prefix[:PREFIX_BYTES_MAX] for prefix in tracker.prefixes or (b"",)]
-
-    def read_by(self, tracker: Any, commands: Commands) -> list[Scope]:
-        """Return the partitions that these commands may read, and note them in the client's Tracker. A script
-        stays within the slot of its keys, or within its whole database."""
-        partitions = []
-        for db, row, args in commands:
-            is_script = row.name in SCRIPTS
-            if is_script or "readonly" in row.flags:
-                database, keys = self.node.keyspaces[db].database, row.keys_of(args)
-                in_whole = is_whole(database)
-                for key in [b""] if in_whole and (keys or is_script) else keys:
-                    partition = self.roster.plan_for(stored_key(database, key[:KEY_BYTES_MAX])).partition
-                    tracker.partitions |= 1 << partition
-                    tracker.whole_partitions |= in_whole << partition
-                    partitions.append(partition)
-        return partitions
 
     def commands_ahead(self, client: Any) -> Commands:
         """Return the next commands that a waiting client has sent."""
@@ -68,4 +50,11 @@ class Scopes:
                 partitions |= tracker.partitions
             elif remembered:
                 partitions |= tracker.partitions & remembered | tracker.whole_partitions
-        return prefixes | {partition for partition in range(count) if partitions >> partition & 1}
+        return prefixes.union(numbers_in(partitions))
+
+
+def numbers_in(partitions: int) -> Iterator[int]:
+    while partitions:
+        partition = partitions.bit_length() - 1
+        partitions ^= 1 << partition
+        yield partition

@@ -139,15 +139,15 @@ def test_long_names_are_listed_in_pieces_over_a_connection_that_takes_one_at_a_t
     assert late.heard == [b"meanwhile"]
 
 
-def test_a_channel_for_each_request_leaves_nothing_behind(cluster, monkeypatch):
-    monkeypatch.setattr(outbox, "KEPT_BYTES_MAX", 10_000)
+def test_a_channel_for_each_request_leaves_nothing_behind(cluster):
+    result = bytes(50_000)
     sender, receiver = cluster.relays[:2]
     for number in range(300):
         client = cluster.listener(1, name=b"reply%d" % number)
         receiver.counts.tell_changes()
-        sender.publish(b"reply%d" % number, b"result")
+        sender.publish(b"reply%d" % number, result)
         receiver.channels.leave(client)
-        assert client.heard == [b"result"] and sender.outbox.kept_bytes <= 10_000
+        assert client.heard == [result] and sender.outbox.kept_bytes <= 4 << 20
     cluster.tick(outbox.KEPT_MS + 1)
     assert not (sender.outbox.kept or sender.channels.elsewhere.holders[PLAIN] or receiver.counts.began_ms)
 

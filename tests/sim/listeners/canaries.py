@@ -81,7 +81,7 @@ def answering(owner, method, answer=None):
 
 def register_later(own, client, commands):
     tracker = own.tracking.trackers[client]
-    own.env.call_later(LATER_MS, partial(own.require, own.scopes.read_by(tracker, commands)))
+    own.env.call_later(LATER_MS, partial(own.require_reads, tracker, commands))
     return False
 
 

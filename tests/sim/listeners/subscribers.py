@@ -46,7 +46,7 @@ class Subscriber:
 
     def look(self):
         if self.connection is not None and self.connection.node is not None:
-            self.note_contacts(self.world.now_ms - LOOK_MS - 2 * self.world.way_ms)      # a greeting and its answer
+            self.note_contacts(self.world.now_ms - LOOK_MS - 2 * self.world.way_ms)      # there and back
             self.check_prompt(self.world.now_ms - PROMPT_MS - self.world.way_ms)
         elif self.world.now_ms >= FIRST_MS:
             self.heard, self.since_ms, self.met_ms = defaultdict(list), inf, {}

@@ -1,0 +1,6 @@
+from collections.abc import Iterable
+from typing import Any
+
+def partitions_read(tracker: Any, keyspaces: Any, commands: Iterable[tuple[int, Any, list[bytes]]],
+                    count: int) -> int: ...
+def partitions_changed(changes: list[tuple[int, int, int, int, bytes]], count: int) -> int: ...

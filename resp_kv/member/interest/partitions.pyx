@@ -1,0 +1,43 @@
+"""The partitions of reads and changes, as bits: what each tracked command pays for its registration.
+
+`count` is the number of all partitions.
+"""
+
+from cluster.placement.keys cimport SLOTS, WHOLE, key_slot
+
+from cluster.placement.keys import place_in
+from resp_kv.messages.monitors import SCRIPTS
+
+
+def partitions_read(tracker, keyspaces, commands, int count):
+    """Return those that [(database, row, args), ...] may read, and note them in the Tracker. A script
+    stays within the slot of its keys, or within its whole database."""
+    cdef object partitions = 0
+    cdef int database
+    for db, row, args in commands:
+        is_script = row.name in SCRIPTS
+        if is_script or "readonly" in row.flags:
+            database, keys = keyspaces[db].database, row.keys_of(args)
+            if database < WHOLE:
+                for key in keys:
+                    partitions |= bit_of(database, key, count)
+            elif keys or is_script:
+                bit = bit_of(database, b"", count)
+                partitions |= bit
+                tracker.whole_partitions |= bit
+    tracker.partitions |= partitions
+    return partitions
+
+
+def partitions_changed(list changes, int count):
+    """Return those of some changes, as member/caching.py has them."""
+    cdef object partitions = 0
+    for _, _, database, _, key in changes:
+        partitions |= bit_of(database, key, count)
+    return partitions
+
+
+cdef object bit_of(int database, bytes key, int count):
+    cdef int slot = key_slot(key, len(key)) if database < WHOLE else place_in(database, 0)
+    cdef object partition = slot * count // SLOTS
+    return 1 << partition

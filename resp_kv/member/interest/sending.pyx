@@ -1,0 +1,110 @@
+"""Choosing the receivers of a message, and keeping it: the part of outbox.py that each message pays for."""
+
+cimport cython
+from libc.stdint cimport int64_t
+
+from collections import deque
+
+from cluster.bus.wire import frame_of
+from resp_kv.messages.audience import members_in
+from resp_kv.messages.channels import PATTERN, PLAIN, PLAIN_KIND, SHARD_KIND
+
+cdef enum:
+    KEPT_BYTES_MAX = 4 << 20           # the last message is kept, whatever its size
+    OVERHEAD_BYTES = 400               # of a kept message
+
+
+@cython.final
+cdef class Outgoing:
+    """A `B` frame for those who listen to any of its `topics`, which are plain or shard channels."""
+
+    cdef readonly object topics
+    cdef object kind, key
+    cdef object body                   # bytes, or a function that makes them for a member
+    cdef Py_ssize_t size
+    cdef public object receivers
+    cdef public object unsent          # those of them to which there has been no connection
+    cdef readonly int64_t at_ms, number
+
+
+cdef class Sender:
+    """The base of Outbox, which has `send_late`. `local` is the LocalMember."""
+
+    cdef readonly object local, env, kept
+    cdef object audience, holders
+    cdef public bint is_selective
+    cdef public object by_kind
+    cdef public int64_t caught_up_ms   # until then news from a stall may be unread
+    cdef public int64_t stalled_ms     # without a tick by then, this node has stalled
+    cdef readonly int64_t number       # of the last message
+    cdef readonly Py_ssize_t kept_bytes
+    cdef public dict late              # member -> {topic: after which time and number it is owed messages}
+
+    def __init__(self, local):
+        self.local = local
+        self.env = local.env
+        self.audience = local.node.channels.elsewhere
+        self.holders = self.audience.holders
+        self.by_kind = 0
+        self.kept = deque()
+        self.late = {}
+
+    def send(self, topics, kind, key, body, Py_ssize_t size):
+        """Send a frame where clients listen to any of these channels, and return those members."""
+        if self.late:
+            self.send_late()
+        cdef Outgoing message = self.keep(topics, kind, key, body, size, 0)
+        message.receivers = self.receivers_of(topics, message.at_ms)
+        if message.receivers:
+            self.send_to(members_in(message.receivers), message)
+        return message.receivers
+
+    cpdef object receivers_of(self, topics, int64_t now_ms):
+        cdef object receivers = 0, wanted = 0
+        for kind, channel in topics:
+            wanted |= PLAIN_KIND if kind == PLAIN else SHARD_KIND
+            receivers |= (<dict>self.holders[kind]).get(channel, 0)
+            if kind == PLAIN and self.holders[PATTERN]:
+                receivers |= self.audience.fitting(PATTERN, channel)[1]
+        by_kind = self.by_kind if self.is_selective and self.caught_up_ms <= now_ms < self.stalled_ms else -1
+        if by_kind:
+            for member, kinds in self.local.relay.listening.items():
+                if kinds & wanted:
+                    receivers |= by_kind & 1 << member
+        return receivers
+
+    cpdef send_to(self, members, Outgoing message):
+        frame = None
+        for member in members:
+            if member not in self.local.outgoing:
+                message.unsent |= 1 << member
+                continue
+            if type(message.body) is not bytes:
+                frame = frame_of("B", message.key, message.body(member), flags=message.kind)
+            elif frame is None:
+                frame = frame_of("B", message.key, message.body, flags=message.kind)
+            self.local.relay.send(member, frame)
+
+    cpdef Outgoing keep(self, topics, kind, key, body, Py_ssize_t size, receivers):
+        """Keep a message for the members that are not among its receivers, and may turn out to want it."""
+        cdef Outgoing message = Outgoing.__new__(Outgoing)
+        message.topics = topics
+        message.kind = kind
+        message.key = key
+        message.body = body
+        message.size = size + OVERHEAD_BYTES
+        message.receivers = receivers
+        message.unsent = 0
+        if self.is_selective:
+            self.number += 1
+            message.number = self.number
+            message.at_ms = self.env.steady_ms()
+            self.kept_bytes += message.size
+            while self.kept_bytes > KEPT_BYTES_MAX and self.kept:
+                self.kept_bytes -= (<Outgoing>self.kept.popleft()).size
+            self.kept.append(message)
+        return message
+
+    def forget_before(self, int64_t at_ms):
+        while self.kept and (<Outgoing>self.kept[0]).at_ms < at_ms:
+            self.kept_bytes -= (<Outgoing>self.kept.popleft()).size

@@ -77,6 +77,7 @@ class Election:
         self.ask_ms: dict[int, int] = {}                       # member -> when it is asked next
         self.unable: dict[int, str] = {}
         self.rivals: dict[int, int] = {}                       # member -> the term that it has asked for last
+        self.rival_ms = 0                                      # when any of them has asked last
         self.target, self.target_until_ms = -1, 0
         self.hidden_until_ms = 0                               # only other replicas reach the leader
         self.turned_away_ms = 0                                # since when a demoted candidate gets no vote
@@ -102,7 +103,9 @@ class Election:
         self.proceed()
 
     def establish(self) -> None:
-        """Have a term complete an entry, although no command needs one."""
+        """Have a term complete an entry, although no command needs one. Whoever needs the term asks again."""
+        if self.gives_way():
+            return
         self.establish_until_ms = self.env.monotonic_ms + self.length_ms(timers.ESTABLISH)
         self.proceed()
 
@@ -131,6 +134,17 @@ class Election:
         each other's terms, and keep their voters bound to them, for ever."""
         if not self.waiters:
             self.term = self.establish_until_ms = 0
+
+    def gives_way(self) -> bool:
+        """Return whether it is too early for such a campaign, after that of a rival. Distant replicas would
+        begin theirs before any could end, so they take turns."""
+        if self.term or max(self.rivals.values(), default=0) <= self.log.accepted or (
+                self.leader.role is Role.LEADER or not self.roster.distance_at(self.plan, self.leader.level)):
+            return False
+        before = self.plan.replicas[:self.plan.mine]
+        turns = sum(self.roster.is_responsive(one) for one in self.voters_of(self.plan) if one in before)
+        wait_ms = self.length_ms(timers.HEAD_START) + turns * self.length_ms(timers.CAMPAIGN_TURN)
+        return bool(self.env.monotonic_ms < self.rival_ms + wait_ms)
 
     def step_aside(self, error: StoreError) -> int:
         """Leave the lead to the next replica for a while, because this node's store takes no entry. Return

@@ -37,6 +37,7 @@ class Voter:
             self.send(Vote.STATE, STATE.pack(*state_of(self.election)))
             return
         self.election.rivals[self.member] = self.term
+        self.election.rival_ms = self.coordinator.env.monotonic_ms
         plan, now_ms = self.election.plan, self.coordinator.env.steady_ms()
         is_preferred = plan.mine >= 0 and self.member == self.roster.responsive(plan, self.leader.level)
         # A process that has just started may have granted a lease that it has forgotten.

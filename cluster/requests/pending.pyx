@@ -410,8 +410,10 @@ cdef class Requests:
         time-out, and only it can say which replicas were silent."""
         cdef uint32_t timeout_ms = request.timeout_ms
         cdef uint64_t end_ms = request.began_ms + timeout_ms + min(timeout_ms // 4, VERDICT_SHARE_MS_MAX)
-        end_ms += timers.VERDICT.near_ms if self.defaults.is_short(timeout_ms) else (
-            self.env.timers.of(timers.VERDICT, request.target))
+        wait_ms = self.env.timers.of(timers.VERDICT, request.target)
+        if self.defaults.is_short(timeout_ms) or request.deadline.remaining_ms(self.roster) < wait_ms:
+            wait_ms = timers.VERDICT.near_ms
+        end_ms += wait_ms
         if request.target < 0 or self.env.monotonic_ms >= end_ms or not self.roster.is_responsive(
                 request.target):
             return False

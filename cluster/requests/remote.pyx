@@ -32,6 +32,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cluster.bus.wire import REPLY_BYTES_MAX
 from cluster.quorum import outcome
 from cluster.quorum.failure import Cause, Failure, as_failure
+from cluster.timing import timers
 
 HOPS_MAX = 3
 LANES_MAX = 1 << LANE_BITS
@@ -161,6 +162,8 @@ cdef class RemoteCommands(Course):
             timeout_ms = max(timeout_ms, transfer_ms(PyBytes_GET_SIZE(body)))
         if sink.deadline is not None:      # its sender must not give up before the cut-off
             sink.deadline.timeout_ms = max(sink.deadline.timeout_ms, timeout_ms)
+            if self.roster.farthest_ms and hops == 0 and timeout_ms >= self.roster.defaults.write_timeout_ms:
+                timeout_ms = self.distant_timeout_ms(key, level, timeout_ms, sink.deadline)
         cdef ForwardedJob request = ForwardedJob.__new__(ForwardedJob)
         self.requests.add(request, self, self.roster.plan_of(PyBytes_AS_STRING(key)), sink, level, timeout_ms)
         request.cut_off_ms = now_ms + self.patience_ms(timeout_ms)
@@ -185,6 +188,12 @@ cdef class RemoteCommands(Course):
             return True
         self.requests.forget(request)
         return False
+
+    def distant_timeout_ms(self, bytes key, int level, timeout_ms, deadline):
+        """Return a time-out with room for the round trips of a command on a cold partition. It is at most
+        doubled, and stays within the command's Deadline."""
+        needed_ms = timers.JOB.at(self.roster.distance_at(self.roster.plan_of(key), level))
+        return max(timeout_ms, min(needed_ms, 2 * timeout_ms, deadline.remaining_ms(self.roster)))
 
     cdef int receive(self, Request any_request, int position, const Frame* frame) except -1:
         cdef ForwardedJob request = <ForwardedJob>any_request

@@ -78,6 +78,7 @@ VERDICT = Timer(30, 1)                 # beyond a time-out, for its coordinator 
 COORDINATOR = Timer(400, 2)            # for the coordinator of a write in doubt, before the log decides
 DOUBT = Timer(600, 3)                  # for a later write, which may wait for the lost coordinator's lease
 ASK_DOCUMENT = Timer(100, 1)           # between two requests for a newer document
+JOB = Timer(0, 7)                      # at least, for a forwarded command: an election, reads, its entry
 
 # -- leases -----------------------------------------------------------------------------------
 
@@ -100,6 +101,7 @@ FENCE_RELAY = Timer(400, 1)            # for a leader to take a plain write from
 FENCE_MEMORY = Timer(2000, 4)          # after which the fence is no longer asked about a write
 ABANDONED = Timer(1000, 3)             # a log that needs a leader and has not changed for so long has none
 SURVEY = Timer(300, 1)                 # after which a replica counts as absent
+CAMPAIGN_TURN = Timer(400, 1)          # after a rival's campaign, for each earlier replica to begin one
 
 # -- membership and topology ------------------------------------------------------------------
 

@@ -95,6 +95,7 @@ def test_a_cluster_sees_who_is_gone(tmp_path):
         lost = f"127.0.0.1:{cluster[2].port}"
         assert get(ports[0], "/readyz")[0] == 200
         assert metrics(ports[0])[f"resp_kv_member_state {lost} dc1 up"] == 1
+        eventually(lambda: f"resp_kv_peer_round_trip_seconds {lost}" in metrics(ports[0]))
         sent = metrics(ports[0])[f"resp_kv_peer_sent_bytes_total {lost}"]
         cluster.kill(2)
         eventually(lambda: metrics(ports[0])[f"resp_kv_member_reachable {lost} dc1"] == 0)

@@ -17,7 +17,7 @@ def total(cluster, name):
 
 
 def elections(cluster):
-    return sum(machine.node.whole.logs.elections for machine in cluster.machines)
+    return total(cluster, "commit_log_elections")
 
 
 def errors_in(replies):
@@ -92,6 +92,30 @@ def test_no_command_fails_for_distance(dcs, version):
         nodes = 0, len(dcs) // 2, len(dcs) - 1
         clients = [cluster.connect(node, database) for node in nodes for database in (0, 1)]
         assert run_sessions(cluster, clients) == []
+
+
+def test_the_first_script_of_a_partition_needs_one_attempt():
+    with simulated("aaabbbccc", 300, jitter=0.3, first_version=3) as cluster:
+        leader = cluster.replicas_of("{t}")[0]
+        client = cluster.connect((leader + 3) % 9)
+        client.pipeline(*[("SET", f"{{t}}{step}", f"{{t}}{step + 1}") for step in range(6)])
+        assert (client.call("EVAL", CHASING, 1, "{t}0"), total(cluster, "timeouts")) == (1, 0)
+
+
+@pytest.mark.parametrize("dcs, round_trip_ms", [("abc", 120), ("abcab", 300)])
+def test_distant_replicas_elect_leaders_after_all_have_lost_power(dcs, round_trip_ms):
+    """All of them campaign then, and each election needs the answers of all."""
+    with simulated(dcs, round_trip_ms, jitter=0.1) as cluster:
+        cluster.connect(0).call("INCR", "k")
+        cluster.wait_ms(2000)
+        for machine in cluster.machines:
+            machine.crash(True)
+        for machine in cluster.machines:
+            machine.start()
+        cluster.wait_until(lambda: total(cluster, "commit_logs_without_vote"))
+        cluster.wait_ms(8000)
+        assert total(cluster, "commit_logs_without_vote") == 0
+        assert cluster.connect(0).call("INCR", "k") == 2
 
 
 def fail(cluster, node, fault):

@@ -97,7 +97,8 @@ def are_free(first_port: int) -> bool:
 def cpu_us(column: Column, command: str, pipeline: int, requests: int) -> float:
     """Run one load. Raises RuntimeError if a command fails, which ends redis-benchmark."""
     count = requests * (PIPELINED_TIMES if pipeline > 1 else 1)
-    words = ["redis-benchmark", "-q", "-p", column.server.port, "-t", command, "-n", count, "-P", pipeline,
+    port = column.server.port + column.is_cluster_client       # it takes this port for that of one process
+    words = ["redis-benchmark", "-q", "-p", port, "-t", command, "-n", count, "-P", pipeline,
              "-r", KEYS, "-d", VALUE_BYTES, *["--cluster"] * column.is_cluster_client]
     before = cpu_seconds(column.server.process.pid)
     done = subprocess.run(list(map(str, words)), capture_output=True, text=True, timeout=RUN_S_MAX)

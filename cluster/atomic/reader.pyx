@@ -6,6 +6,7 @@ from cluster.atomic.view import state_of_nothing
 from cluster.bus.wire cimport INTENT, SOLE
 from cluster.errors import StoreError
 from cluster.quorum.failure import Failure, as_failure, refusal
+from cluster.quorum.levels import BadLevel
 from cluster.requests.request cimport Sink
 from cluster.versions.causal import Copy
 from cluster.versions.state cimport State, from_record, merge
@@ -27,7 +28,9 @@ cdef class KeyReader:
         for key in copied:
             self.read_copies(key)
         for key in wanted:
-            if self.shared_reads is None or not self.shared_reads.join(
+            if self.lacks_only_disk(key):
+                self.read_from_disk(key)
+            elif self.shared_reads is None or not self.shared_reads.join(
                     self.view.execution, key, partial(self.shared_read_ended, key)):
                 self.read_key(key)
         return 0
@@ -37,18 +40,52 @@ cdef class KeyReader:
             self.then = None
             return
         self.view.run_ms = self.coordinator.env.steady_ms()
-        if self.view.look(key) is None:
-            self.read_key(key)
-        else:
+        if self.view.look(key) is not None:
             self.one_read()
+        elif self.lacks_only_disk(key):
+            self.read_from_disk(key)
+        else:
+            self.read_key(key)
+
+    def lacks_only_disk(self, key):
+        """Return whether a lease or a shared read covers a locked key that is not at hand. Near replicas are
+        asked all the same, since they answer about as soon as the disk, and may have to stand in for it."""
+        if not self.coordinator.roster.farthest_ms or key not in self.keys:
+            return False
+        self.view.run_ms = self.coordinator.env.steady_ms()
+        if self.view.leader is None:
+            return self.view.execution.has_shared_read(key)
+        try:
+            return self.view.is_leased(key)
+        except BadLevel:
+            return False
+
+    def read_from_disk(self, key):
+        self.note_staged(key)
+        self.coordinator.read_at(self.coordinator.roster.me, key, self.timeout_ms, DiskSink(self, key))
+
+    def disk_read_ended(self, key, request):
+        if self.view.execution is None:
+            self.then = None
+            return
+        cdef State state = state_in(request) if request.succeeded else None
+        if state is not None and self.coordinator.clock.believes(
+                max(state.seen.hlc_max, request.annotation)) and self.lacks_only_disk(key):
+            self.take_state(key, state, request)
+        else:
+            self.read_key(key)
+
+    def note_staged(self, key):
+        """By the time of the answers, what is staged now may be neither staged nor in them."""
+        cdef State staged = self.view.staged_state(key)
+        if staged is not None:
+            self.staged[key] = staged
 
     def read_key(self, key):
-        cdef State staged = self.view.staged_state(key)
         cdef uint8_t flags = self.flags
         if self.keys:
             flags |= SOLE if self.view.leader is None else SOLE | INTENT
-        if staged is not None:             # by the time of the answers it may be neither staged nor in them
-            self.staged[key] = staged
+        self.note_staged(key)
         shared = None if self.shared_reads is None else self.shared_reads.add(self.view.execution, key)
         try:
             self.coordinator.read(key, self.level, self.timeout_ms, ReadSink(self, key, shared), flags)
@@ -155,6 +192,16 @@ cdef class OwnSink(Sink):
             if is_damaged or self.reader.coordinator.replica.refilling[request.plan.partition]:
                 self.reader.not_begun = True           # the next replica can run the command
             self.reader.read_failed(request.text)
+
+
+class DiskSink(Sink):
+    """This node's replica of a key for which no other has to be asked."""
+
+    def __init__(self, reader, key):
+        self.reader, self.key, self.deadline = reader, key, reader.deadline
+
+    def finished(self, request):
+        self.reader.disk_read_ended(self.key, request)
 
 
 class CopySink(Sink):

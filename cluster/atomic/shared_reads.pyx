@@ -229,7 +229,7 @@ cdef tuple conditions_of(Execution execution, bytes key):
 
 cdef bint is_stored(Coordinator coordinator, Read request) except -1:
     """Return whether this node's replica has all that a read has found."""
-    if request.plan.mine >= 0 and request.equal >> request.plan.mine & 1:
+    if not request.found or (request.plan.mine >= 0 and request.equal >> request.plan.mine & 1):
         return True
     cdef State own = coordinator.replica.known(request.key)
     return own is not None and merge(own, state_in(request)) == own

@@ -82,6 +82,21 @@ def test_no_command_fails_while_its_key_moves(round_trip_ms):
         assert set(replies) == set(range(1, len(replies) + 1))
 
 
+def test_keys_on_the_disk_cost_no_round_trip_of_their_own():
+    with simulated("abc", 200, lease_reads=False, cold_disks=True, load_ms=1, seal_chance=0.3) as cluster:
+        assert served_per_round_trip(cluster, clients_of(cluster, "QUORUM", "QUORUM"), "transaction") > 3
+
+
+def test_blocking_pops_do_not_time_out_between_pushes():
+    with simulated("aaabbb", 300, jitter=0.3) as cluster:
+        clients = clients_of(cluster, "EACH_QUORUM", "EACH_QUORUM")
+        replies = cluster.load(
+            clients, lambda client: [("RPUSH", "k", "x") if client.number % 2 else ("BLPOP", "k", 2)], 3600)
+        assert not [reply for reply in replies if isinstance(reply, ReplyError)]
+        pushed, popped = (sum(isinstance(reply, kind) for reply in replies) for kind in (int, list))
+        assert popped >= CLIENTS / 2 and clients[0].call("LLEN", "k") == pushed - popped
+
+
 def test_waiters_send_one_read_and_leave_nothing_behind():
     with simulated("abc", 70) as cluster:
         leader = cluster.replicas_of("k")[0]

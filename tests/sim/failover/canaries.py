@@ -9,11 +9,13 @@
     delegated        plain writes that a command has missed, or that are in doubt, do not go on in the log
     always-anew      the log writes them anew although a command has seen them
     seen-not-logged  a command that has seen a plain write adds nothing to its entry
+    early-read       a command shares a read that was sent before it arrived
 """
 
 from unittest.mock import patch
 
 from cluster.atomic.receipts import REPLIED, REPLY_DROPPED
+from cluster.atomic.shared_reads import SharedReads
 from cluster.bus.wire import split_frame
 from cluster.bus.work import FILTERED
 from cluster.commits.fence import COUNTS
@@ -94,6 +96,11 @@ class SeenNotLogged(Honest):
         return False
 
 
+class EarlyRead(Honest):
+    def running(self):
+        return patch.object(SharedReads, "is_sent_after", lambda *_: True)
+
+
 CANARIES = {"": Honest, "no-tickets": NoTickets, "no-cancelling": NoCancelling, "no-replies": NoReplies,
             "no-fence": NoFence, "no-signal": NoSignal, "empty-filter": EmptyFilter, "delegated": Delegated,
-            "always-anew": AlwaysAnew, "seen-not-logged": SeenNotLogged}
+            "always-anew": AlwaysAnew, "seen-not-logged": SeenNotLogged, "early-read": EarlyRead}

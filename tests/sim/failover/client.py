@@ -42,8 +42,10 @@ class RegisterWorkload(Workload):
         operation = new_operation(call, "set")
         operation.may_repeat = call.bank.database != WHOLE and call.node is not None and (
             call.node.front.cluster_version < PLAIN_WRITES_IN_LOG)
-        return call.add(operation, Step(("SET", call.bank.key("register"), text_of([operation.number])),
-                                        lambda _: setattr(operation, "value", (operation.number,))))
+        steps = [Step(("SET", call.bank.key("register"), text_of([operation.number])),
+                      lambda _: setattr(operation, "value", (operation.number,)))]
+        is_logged = call.bank.write_level == "EACH_QUORUM"
+        return call.add(operation, *(as_transaction(steps) if is_logged else steps))
 
     def append_to_register(self, call):
         operation, key = new_operation(call, "append"), call.bank.key("register")

@@ -1,4 +1,4 @@
-"""One busy key in several data centres: histories pass at both levels, and fail without the fence."""
+"""One busy key in several data centres: histories pass at each level, and fail with a canary."""
 
 from dataclasses import replace
 from itertools import count
@@ -7,12 +7,13 @@ from unittest.mock import patch
 import pytest
 
 from cluster.centre_relay.sender import Sender
-from tests.sim.failover.centres import LAYOUTS, SITES, centres
+from tests.sim.failover.centres import LAYOUTS, centres
 from tests.sim.history import OK
 from tests.sim.run import world_of
 
 
-@pytest.mark.parametrize("level", SITES)
+@pytest.mark.parametrize("level", ["QUORUM", "LOCAL_QUORUM",
+                                   pytest.param("EACH_QUORUM", marks=pytest.mark.slow)])
 @pytest.mark.parametrize("layout", dict.fromkeys(LAYOUTS))
 def test_a_history_passes(layout, level):
     world = world_of(centres(LAYOUTS.index(layout), layout, level)).run()
@@ -33,3 +34,8 @@ def test_a_history_passes_while_relayed_frames_are_lost_doubled_and_reordered():
 @pytest.mark.parametrize("level", ["QUORUM", "LOCAL_QUORUM"])
 def test_the_canary_is_caught(search, level):
     search.catch_alone(lambda seed: centres(seed, "sets", level), "no-fence", "a SET was lost")
+
+
+@pytest.mark.slow
+def test_a_read_from_before_a_command_arrived_is_caught(search):
+    search.catch_alone(lambda seed: centres(seed, "busy", "EACH_QUORUM"), "early-read", "before it arrived")

@@ -45,6 +45,7 @@ class Bank:
 
     def __init__(self, tag, database, level, nodes=()):
         self.database, self.level, self.nodes = database, level, nodes
+        self.read_level, self.write_level = level.split()[0], level.split()[-1]    # it names one, or both
         self.prefix = f"{tag}:" if database else f"{{{tag}}}"
         self.has_one_order = level == "SERIAL"     # plain reads go through the leader, too
         self.operations = []

@@ -20,7 +20,7 @@ class Call:
         self.number, self.node = len(world.calls), machine.node
         self.reader, self.awaited = hiredis.Reader(replyError=ReplyError), deque()
         self.request = encode("SELECT", bank.database) + encode(
-            "KV.CONSISTENCY", "READ", bank.level, "WRITE", bank.level)
+            "KV.CONSISTENCY", "READ", bank.read_level, "WRITE", bank.write_level)
         self.greetings = 2
         self.follow_up = None              # may add more operations when the first ones are answered
         world.calls.append(self)

@@ -30,6 +30,7 @@ class Call:
     empty if the connection has ended without any, None while it stands."""
 
     may_wait = False
+    is_local = False                       # it runs at LOCAL_QUORUM
     has_end = True                         # it does not wait for ever
 
     def __init__(self, world, line, keys, then=None):

@@ -25,6 +25,7 @@ class PushingNode(BlockingNode):
         connection, call.request = self.sockets[call], request
         if call.given and call.number % 3 and connection.pipeline is not None:
             connection.pipeline.read_level = connection.pipeline.write_level = LOCAL_QUORUM
+            call.is_local = True
         connection.feed(request)
 
 

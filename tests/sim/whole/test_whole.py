@@ -4,6 +4,8 @@ from dataclasses import replace
 
 import pytest
 
+from cluster.placement.cluster_version import NEWEST
+from tests.sim.distance import make_distant
 from tests.sim.failover.scenario import LONG
 from tests.sim.faults import Fault
 from tests.sim.history import OK
@@ -24,6 +26,14 @@ def struck(kind, duration_ms, **changes):
 def test_a_history_is_linearizable(layout):
     world = world_of(whole(LAYOUTS.index(layout))).run()
     assert sum(operation.result == OK for operation in world.operations) > 40
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first_version", [NEWEST - 1, NEWEST])
+@pytest.mark.parametrize("layout", ["clean", "five"])
+def test_so_is_one_across_data_centres(layout, first_version):
+    options = replace(make_distant(whole(LAYOUTS.index(layout))), first_version=first_version)
+    assert sum(operation.result == OK for operation in world_of(options).run().operations) > 30
 
 
 @pytest.mark.long

@@ -116,6 +116,8 @@ RETIRE = Timer(200, 1)                 # a node that stops waits for the others 
 RETIRE_AT_MOST = Timer(1000, 4)        # and for its commands to end
 RETIRING = Timer(3000, 4)              # the others begin nothing there
 RETURN_ECHO = Timer(100, 1)            # an end of a return that is only so much later is this node's own
+UPGRADE = Timer(10_000, 2)             # for all members to name and to promise a cluster version
+UPGRADE_ASK = Timer(200, 1)            # before they are asked again
 
 # -- repair and standing ----------------------------------------------------------------------
 
@@ -155,6 +157,6 @@ JOB_FENCE = Timer(1000, 1)             # for a job's messages, before its reply 
 BUNDLE = Timer(200, 0.5)               # for a leader's bundle; less than its lease, so the next one is later
 COPIES = Timer(200, 1)                 # for the copies of a failed leader's bundle to arrive
 REGISTRATION = Timer(200, 1)           # for a replica to confirm that it tells of a partition's changes
-ANNOUNCEMENT = Timer(250, 0.5)         # for a leader to announce a write, before a replica's note of it counts
+ANNOUNCEMENT = Timer(250, 0.5)         # for a leader to announce a write, before a replica's note counts
 EXPIRY_AGREED = Timer(250, 0.5)        # for the other replicas' votes, before tracking clients are told
 EXPIRY_VOTES = Timer(2000, 1)          # for the same, before a replica reads the key

@@ -22,11 +22,10 @@ from typing import Any, NamedTuple
 from cluster.members.gossip_format import FORMAT, UPGRADE, UPGRADED, BadGossip
 from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.placement.member import DEAD
+from cluster.timing import timers
 from cluster.topology.changes import upgraded
 
 FILE = "cluster-version"
-ASK_AGAIN_MS = 200
-PATIENCE_MS = 10_000
 QUESTION, ANSWER = struct.Struct("<H"), struct.Struct("<HH")
 
 
@@ -71,7 +70,7 @@ class Upgrade:
         if self.attempt is not None:
             self.attempt.waiters.append(done)
             return
-        self.attempt = Attempt(self.env.monotonic_ms + PATIENCE_MS, [done])
+        self.attempt = Attempt(self.env.monotonic_ms + self.env.timers.anywhere(timers.UPGRADE), [done])
         self.repeat(self.attempt)
 
     def repeat(self, attempt: Attempt) -> None:
@@ -82,7 +81,7 @@ class Upgrade:
             self.end(attempt, f"{self.name_of(awaited[0])} {what}, and every member is needed: "
                               "look at its log, and try again")
             return
-        self.env.call_later(ASK_AGAIN_MS, partial(self.repeat, attempt))
+        self.env.call_later(self.env.timers.anywhere(timers.UPGRADE_ASK), partial(self.repeat, attempt))
         self.ask(attempt)
 
     def ask(self, attempt: Attempt) -> None:

@@ -14,6 +14,7 @@ than all of its founders are to have lost their disks, and one stray caller must
 
 import logging
 import os
+from collections.abc import Collection
 from typing import Any
 
 from resp_kv.shell.cluster.handshake import Identity
@@ -36,13 +37,17 @@ class Callers:
             raise CannotStart(self.conflict(caller.decode(errors="replace").strip()))
         self.founding.is_listening = membership.document is None
 
-    def listen(self) -> None:
-        """The bus port is open from now on."""
+    def listen(self, strangers: Collection[object]) -> None:
+        """The bus port is open from now on. `strangers` holds the connections that are in their handshake."""
         if self.founding.is_listening:
-            self.server.loop.call_later(LISTEN_S, self.stop_listening)
+            self.server.loop.call_later(LISTEN_S, self.stop_listening, strangers)
 
-    def stop_listening(self) -> None:
-        self.founding.is_listening = False
+    def stop_listening(self, strangers: Collection[object]) -> None:
+        """The handshake of a distant member takes several round trips, so it is waited for once."""
+        if strangers and self.founding.may_be_alone():
+            self.server.loop.call_later(LISTEN_S, self.stop_listening, ())
+        else:
+            self.founding.is_listening = False
 
     @property
     def is_founding_alone(self) -> bool:

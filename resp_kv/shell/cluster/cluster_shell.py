@@ -139,7 +139,7 @@ class ClusterShell(Events):
                     raise cannot_listen(error, host, port, "cluster-port") from None
                 continue
             log.info("bus: ready for other nodes on %s port %d", host, port)
-        self.callers.listen()
+        self.callers.listen(self.peers.strangers)
         self.membership.start()
         self.ticker.start()
         self.start(self.unsynced.follow_start(self.cluster_node.suspect_start))

@@ -9,6 +9,7 @@ from cluster.placement import document as documents
 from cluster.placement.cluster_version import NEWEST
 from cluster.placement.document import DocumentError, from_json
 from cluster.placement.steps import check_follows
+from cluster.timing import timers
 from cluster.topology import upgrade
 from cluster.topology.changes import Refused, removed, upgraded
 from tests.cluster.topology.voting import Voting
@@ -57,7 +58,7 @@ def test_a_member_that_is_down_is_needed_until_it_is_removed():
     world = Voting(5)
     world.kill(world.voting[4])
     ended = raising(world, 0)
-    world.run(upgrade.PATIENCE_MS + 500)
+    world.run(timers.UPGRADE.near_ms + 500)
     assert "10.0.0.4:7000 does not answer" in ended[0] and promises(world) == [0] * 5
     world.want(0, lambda document: removed(document, 4, force=True))
     world.run(1000)

@@ -53,6 +53,14 @@ def test_a_thin_load_needs_no_distant_read_and_renewals_have_no_bodies(dcs):
         assert traffic.byte_count(kinds="l", far=True) < 120 * traffic.frame_count(kinds="l", far=True)
 
 
+def test_a_distant_leader_reads_alone_between_its_entries():
+    with simulated("aaabbb", 300) as cluster:
+        client = cluster.connect(cluster.replicas_of("k")[0])
+        cluster.load([client], lambda _: [("SET", "k", "x" * 5000, "GET")], 5000)
+        assert client.pipeline(["MULTI"], ["STRLEN", "k"], ["EXISTS", "{k}2"], ["EXEC"]) == [5000, 0]
+        assert client.round_trips == 0
+
+
 def test_they_cover_their_partitions_again_after_a_restart_and_end_when_nothing_is_used():
     with simulated("abc", 200, partitions=16, jitter=0.2) as cluster:
         use_thinly(cluster, 3000)
@@ -192,3 +200,23 @@ def test_a_flush_waits_out_a_long_lease():
         scene.hold("GET", "k")
         scene.isolate_holder()
         assert not scene.is_stale_after("FLUSHDB")
+
+
+def test_a_node_that_has_lost_its_disk_waits_for_the_maximum():
+    with staged() as scene:
+        scene.hold("GET", "k")
+        machine = scene.others[0]
+        machine.wipe()
+        machine.start()
+        assert leases_of(machine).free_ms - machine.node.steady_ms() == LONG_WAIT_MS
+
+
+def test_a_busy_holder_promises_nothing_while_a_lease_runs_whose_length_has_shrunk():
+    with staged() as scene, patch.object(timers, "LEASE", timers.LEASE):
+        scene.hold("GET", "k")
+        work = scene.holder.node.coordinator.roster.work
+        timers.LEASE = timers.Timer(401, 0)
+        for _ in range(60):
+            scene.cluster.wait_ms(50)
+            assert work.promise_after_ms >= leases_of(scene.others[0]).left_ms()
+        assert work.promise_after_ms == 401

@@ -49,7 +49,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcpy, memset
 
-from cluster.leases.lengths import LeaseLengths
+from cluster.leases.lengths import SPARE_MS, LeaseLengths
 from cluster.quorum import levels
 
 cdef enum:
@@ -707,7 +707,7 @@ cdef int begin_renewal(Leases leases, uint64_t now_ms) except -1:
         for partition, length_ms in enumerate(leases.lengths.revise(now_ms)):
             leases.held[partition].length_ms = length_ms
         is_rare = is_rare or leases.lengths.wanted_ms != 0
-    elif leases.roster.farthest_ms:
+    elif leases.roster.farthest_ms > SPARE_MS:
         is_rare = False
     leases.period_ms = RARE_RENEW_MS if is_rare else RENEW_MS
     leases.renew_ms = now_ms + leases.period_ms

@@ -10,6 +10,8 @@ from typing import Any
 from cluster.quorum.levels import QUORUM
 from cluster.timing import timers
 
+SPARE_MS = 40                  # a round trip for which the shortest lease has room, even with rare renewals
+
 
 class LeaseLengths:
     def __init__(self, roster: Any, shortest_ms: int, longest_ms: int) -> None:
@@ -18,7 +20,7 @@ class LeaseLengths:
         self.wanted_ms = 0                 # the longest of the present lengths
 
     def revise(self, now_ms: int) -> list[int]:
-        """Return the new length for each partition, with 0 for the minimum, or nothing if the old ones stay.
+        """Return each partition's new length, 0 where a majority is near, or nothing if the old ones stay.
 
         Lengths stay for as long as the longest lease. So all leases that still run were asked for with these
         or the previous ones, which tells the busy signal when it may promise something (bus/work.pyx)."""
@@ -32,4 +34,6 @@ class LeaseLengths:
 
     def length_of(self, plan: Any) -> int:
         distance_ms = plan.mine >= 0 and self.roster.distance_at(plan, QUORUM)
-        return min(timers.LEASE.at(distance_ms), self.longest_ms) if distance_ms else 0
+        if distance_ms <= SPARE_MS:
+            return self.shortest_ms if distance_ms else 0
+        return min(timers.LEASE.at(distance_ms), self.longest_ms)

@@ -5,7 +5,7 @@
 
 Two things make them cheaper, from cluster version 4 on:
 
-Bodies seldom change, so a request for long leases names its body by a digest and leaves a repeated one out.
+Bodies seldom change, so a distant request names its body by a digest and leaves a repeated one out.
 It also names the grants that the holder has got last, and the answer leaves those out if they are the same.
 That is mere compression, since each side treats the full body as if it had come. A replica that does not know
 a request answers with no grants and no digest, and gets the body next time.

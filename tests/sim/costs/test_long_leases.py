@@ -12,6 +12,7 @@ from unittest.mock import patch
 import pytest
 
 from cluster.bus.wire import frame_of, split_frame
+from cluster.leases import lengths
 from cluster.leases.limit import FILE, UNUSED_MS, LeaseLimit
 from cluster.timing import timers
 from tests.resp_kv.rig import ReplyError
@@ -41,9 +42,9 @@ def use_thinly(cluster, duration_ms):
 
 # -- they are held ----------------------------------------------------------------------------
 
-@pytest.mark.parametrize("dcs", ["abc", "aaabbb"])
-def test_a_thin_load_needs_no_distant_read_and_renewals_have_no_bodies(dcs):
-    with simulated(dcs, 300, partitions=256, jitter=0.3) as cluster:
+@pytest.mark.parametrize(("dcs", "round_trip_ms"), [("abc", 35), ("abc", 300), ("aaabbb", 300)])
+def test_a_thin_load_needs_no_distant_read_and_renewals_have_no_bodies(dcs, round_trip_ms):
+    with simulated(dcs, round_trip_ms, partitions=256, jitter=0.3) as cluster:
         use_thinly(cluster, 10_000)
         with cluster.counting() as traffic:
             cluster.wait_ms(3000)
@@ -74,9 +75,9 @@ def test_they_cover_their_partitions_again_after_a_restart_and_end_when_nothing_
         assert wait_after_restart_ms(cluster.machines[1]) == SHORT_WAIT_MS
 
 
-@pytest.mark.parametrize("dcs", ["aaa", "abc"])
-def test_near_nodes_keep_the_short_lease(dcs):
-    with simulated(dcs, 2, jitter=0.3) as cluster:
+@pytest.mark.parametrize(("dcs", "round_trip_ms"), [("aaa", 0), ("abc", 2), ("abc", 25)])
+def test_near_nodes_keep_the_short_lease(dcs, round_trip_ms):
+    with simulated(dcs, round_trip_ms, jitter=0.3) as cluster:
         use_thinly(cluster, 2000)
         assert 0 < leases_of(cluster.machines[0]).left_ms() <= 400
         assert wait_after_restart_ms(cluster.machines[0]) == SHORT_WAIT_MS
@@ -137,7 +138,8 @@ class Scene:
 
 @contextmanager
 def staged():
-    with patch.object(timers, "LEASE", timers.Timer(5000, 0)), simulated("abc", 10, sloppy=False) as cluster:
+    with (patch.object(timers, "LEASE", timers.Timer(5000, 0)), patch.object(lengths, "SPARE_MS", 0),
+          simulated("abc", 10, sloppy=False) as cluster):
         yield Scene(cluster)
 
 

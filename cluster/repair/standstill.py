@@ -36,7 +36,7 @@ class Standstill:
         """Return a sentence, or "" if data moves or nothing waits for this node."""
         document = self.moves.document
         if document is None or (document.is_at_rest and not document.unsettled) or (
-                self.repairer.env.monotonic_ms < self.progress_ms + STILL_MS):
+                self.repairer.env.monotonic_ms < self.progress_ms + max(STILL_MS, 3 * self.moves.pause_ms())):
             return ""
         counts = Counter(filter(None, map(self.awaited, range(document.partitions), document.assignments)))
         return "; ".join(f"{count} {'partition waits' if count == 1 else 'partitions wait'} for {awaited}"

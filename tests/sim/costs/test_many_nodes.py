@@ -4,6 +4,7 @@ from itertools import combinations
 
 import pytest
 
+from cluster.placement.cluster_version import NEWEST
 from tests.resp_kv.rig import ReplyError
 from tests.sim.costs.cluster import simulated
 
@@ -45,6 +46,7 @@ def test_databases_are_listed_and_flushed(nodes, monkeypatch):
             cluster.machines[node].crash(False)
         client.call("FLUSHDB")
         assert [client.call("GET", key) for key in KEYS] == [None] * len(KEYS)
+        assert not scanned(client)
 
         cluster.wait_until(lambda: cluster.machines[apart[0]].running)
         row = next(row for row in rows if apart[1] in row)
@@ -53,3 +55,22 @@ def test_databases_are_listed_and_flushed(nodes, monkeypatch):
             client.call("FLUSHDB")
         with pytest.raises(ReplyError, match="cannot be reached; nothing was done"):
             client.call("FLUSHDB")
+
+
+@pytest.mark.long
+def test_the_last_of_many_members_upgrade_publish_and_pop(monkeypatch):
+    monkeypatch.setattr("tests.sim.costs.cluster.PATIENCE_MS", 6000)
+    with simulated("a" * 100, replication=3, partitions=64, first_version=3) as cluster:
+        client, other, popped = cluster.connect(99), cluster.connect(98), []
+        assert client.call("KV.TOPOLOGY", "UPGRADE") == NEWEST
+        assert len(client.call("KV.NODES")) == 100
+        other.ask([("BLPOP", "q", 0)], popped.append)
+        cluster.wait_ms(50)
+        client.call("RPUSH", "q", "job")
+        cluster.wait_until(lambda: popped)
+        assert popped == [[b"q", b"job"]]
+        other.call("SUBSCRIBE", "news")
+        client.call("PUBLISH", "news", "text")
+        cluster.wait_until(lambda: other.messages)
+        assert [client.call("INCR", key) for key in KEYS] == [1] * len(KEYS)
+        assert client.call("RANDOMKEY").decode() in KEYS

@@ -124,8 +124,9 @@ class LocalMember:
 
     def counted_others(self) -> list[int]:
         """Return the others that count for a majority: all but those that were declared dead and are down."""
+        dead = () if self.membership.document is None else self.membership.document.dead
         return [member for member in self.others()
-                if member not in self.membership.document.dead or self.coordinator.roster.is_alive(member)]
+                if member not in dead or self.coordinator.roster.is_alive(member)]
 
     def is_connected(self, member: int) -> bool:
         return member in self.outgoing

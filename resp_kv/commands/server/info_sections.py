@@ -297,7 +297,7 @@ def percentile(buckets, percent):
 
 def cluster(node):
     """What this node has coordinated since it started, its clock, and anti-entropy (KV.REPAIR)."""
-    lines = [("cluster_enabled", int(node.mode == "cluster"))]
+    lines: list[tuple[str, object]] = [("cluster_enabled", int(node.mode == "cluster"))]
     if node.cluster_enabled and node.mode != "cluster":      # tools cannot ask CLUSTER INFO then
         state = cluster_state(node)
         lines += [("cluster_standalone", 1), *[(name, state[name]) for name in STATE_FIELDS]]

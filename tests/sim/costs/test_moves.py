@@ -52,12 +52,13 @@ def senders(sent, kind):
 @pytest.mark.parametrize(("round_trip_ms", "partitions", "version"), [
     (300, 16, 4), (200, 16, 3), *[long(ms, 256, version) for ms in (70, 200, 300) for version in (3, 4)]])
 def test_an_operator_gets_through_while_a_node_joins_each_centre(round_trip_ms, partitions, version):
+    round_trips_max = 15 if version == 4 else 30           # without a gatherer, each receiver is a rival
     with growing(round_trip_ms, partitions, first_version=version) as cluster:
         sent = watch_gossip(cluster)
         join(cluster)
         cluster.wait_ms(1500)
         for node in 1, 5:
-            assert change(cluster, node, changes.reweighed, node, 1.01) < 15 * round_trip_ms
+            assert change(cluster, node, changes.reweighed, node, 1.01) < round_trips_max * round_trip_ms
         sent.clear()
         assert settle(cluster, 120_000) < 10_000
         if version == 4:

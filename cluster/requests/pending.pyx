@@ -265,7 +265,8 @@ cdef class Requests:
     cdef bint waits_for_company(self, Request request) except -1:
         """Too few replicas are there. If that is because this node has not met some of them yet, which takes
         a moment after a start or a join, the request begins again in a few milliseconds."""
-        if (self.env.monotonic_ms >= request.began_ms + self.env.timers.among(timers.MEET, request.plan.replicas)
+        meet_ms = self.env.timers.among(timers.MEET, request.plan.replicas)
+        if (self.env.monotonic_ms >= request.began_ms + meet_ms
                 or not request.tally.need.possible(0, self.roster.expected(request.plan))):
             return False
         self.env.call_later(LOOK_AGAIN_MS, partial(self.look_again, request))

@@ -10,21 +10,21 @@ from tests.sim.checkers import COUNT, Violation
 from tests.sim.history import NO, OK, UNKNOWN, Operation, Past
 from tests.sim.requests import Call, commands_of, is_plain_get
 
-PATIENCE_MS = 3000             # behind others of the same key, each of which may take its time-out
+PATIENCE_TIMEOUTS = 3          # behind others of the same key, each of which may take the longest time-out
 HURRY_MS = 20
 TIMEOUTS_MS, DISTANT_TIMEOUTS_MS = (100, 300, 1000), (300, 2000, 2000)
 LIVES_MS = (-1, 200, 1000, 1000, 4000, 4000, 60_000)      # what an EXPIRE gives; in the past it deletes
 
 
 class Client:
-    patience_ms = PATIENCE_MS
-
     def __init__(self, world, number):
         self.world, self.loop, self.number = world, world.loop, number
         self.random = world.stream(f"client {number}")
         self.annotating = world.stream(f"client {number}, annotations")
         self.flushing = world.stream(f"client {number}, flushes")
         self.left = world.options.operations
+        self.timeouts_ms = DISTANT_TIMEOUTS_MS if world.options.is_distant else TIMEOUTS_MS
+        self.patience_ms = PATIENCE_TIMEOUTS * max(self.timeouts_ms)
         self.home = world.draw_node(self.random)
         self.operation = None
         self.contexts = {}                 # key -> [(context, what is in it)]
@@ -78,7 +78,7 @@ class Client:
         levels = key.read_levels if kind == "GET" else key.write_levels
         level = self.random.choice(levels)
         operation = Operation(self.number, len(self.world.operations), kind, key, level,
-                              self.world.need(level), self.draw_timeout_ms(self.random))
+                              self.world.need(level), self.random.choice(self.timeouts_ms))
         if kind in ("ADD", "TAKE"):
             operation.item = (b"%d" % operation.number if kind == "ADD"
                               else self.random.choice(self.met[key.name]))
@@ -93,9 +93,6 @@ class Client:
             known = self.contexts.get(key.name, [(b"", Past())])
             operation.context, operation.past = self.random.choice(known[-2:])
         return operation
-
-    def draw_timeout_ms(self, random):
-        return random.choice(DISTANT_TIMEOUTS_MS if self.world.options.is_distant else TIMEOUTS_MS)
 
     def draw_act(self, key):
         """Of a hash: a field that is new, or one that this client has met before."""
@@ -127,7 +124,7 @@ class Client:
         random = self.annotating
         kind, level = random.choice(("EXPIRE", "EXPIRE", "PERSIST")), random.choice(key.write_levels)
         operation = Operation(self.number, len(self.world.operations), kind, key, level,
-                              self.world.need(level), self.draw_timeout_ms(random))
+                              self.world.need(level), random.choice(self.timeouts_ms))
         if kind == "EXPIRE":
             operation.deadline_ms = max(1, self.world.loop.now_ms + random.choice(LIVES_MS))
         return operation

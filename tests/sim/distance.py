@@ -14,7 +14,8 @@ WRITE_TIMEOUT_MS = 2000                    # the product's default
 UPGRADING_SHARE = 0.25
 WEIGHTS = {"": 6, "tempest": 4, "transactions": 4, "centres": 4, "whole": 4, "failover": 1, "waiting": 2,
            "elements": 1, "growth": 1, "hedged": 1, "serial": 1, "swap": 1, "swept": 1, "shipped": 1,
-           "wiped": 1, "scans": 1, "tracking": 1, "expiry": 1, "messages": 1, "watches": 1}
+           "wiped": 1, "scans": 1, "tracking": 1, "expiry": 1, "messages": 1, "watches": 1,
+           "subscriptions": 1, "local-pushes": 1}
 
 
 def make_distant(options):

@@ -25,7 +25,7 @@ class ElementClient(Client):
             kind = "GET"
         level = self.random.choice(key.read_levels if kind == "GET" else key.write_levels)
         operation = Operation(self.number, len(self.world.operations), kind, key, level,
-                              self.world.need(level), self.draw_timeout_ms(self.random))
+                              self.world.need(level), self.random.choice(self.timeouts_ms))
         if kind == "ADD":
             count = self.random.randint(1, self.world.options.elements_max)
             operation.items = {b"%d.%d" % (operation.number, digit): None for digit in range(count)}

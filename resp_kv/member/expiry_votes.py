@@ -151,7 +151,7 @@ class ExpiryVotes(PeerProtocol):
                 if topics:
                     body = encode([expiry])
                     size = len(body) + sum(map(len, names))
-                    outbox.keep(topics, EXPIRED_KIND, kind, body, size, members)
+                    outbox.keep(topics, EXPIRED_KIND, kind, body, size, now_ms, members)
         return receivers
 
     def send_to(self, member: int, kind: bytes, expired: list[Expiry]) -> None:

@@ -82,7 +82,8 @@ class Tracking:
             readers[client.id] = None
             if len(readers) > GONE_MAX + 2 * len(self.clients):
                 self.readers[key] = {id: None for id in readers if id in self.clients}
-        self.keep_at_most(self.keys_max)
+        if 0 < self.keys_max < len(self.readers):
+            self.keep_at_most(self.keys_max)
 
     def forget(self, key):
         del self.readers[key]

@@ -23,7 +23,7 @@ from cluster.placement.document import Document
 from cluster.timing import timers
 from resp_kv.member.interest.sending import Outgoing, Sender
 from resp_kv.member.protocol import PeerProtocol
-from resp_kv.messages.channels import PATTERN, PLAIN, Topic
+from resp_kv.messages.channels import EXPIRED_KIND, PATTERN, PLAIN, Topic
 from resp_kv.pattern import matches
 
 MESSAGE_BYTES_MAX = 32 << 20       # half of what a frame may have
@@ -45,6 +45,9 @@ class Outbox(Sender, PeerProtocol):
     # -- what members tell of their subscriptions ---------------------------------------------
 
     def serve_by_kind(self, member: int) -> None:
+        """A member has sent counts without times. Nothing from before them is sent to it later."""
+        self.settled[member] = self.number
+        self.newest_ms[member] = self.local.coordinator.clock.now_ms + SKEW_MS
         self.by_kind |= 1 << member
         self.known &= ~(1 << member)
 
@@ -98,9 +101,15 @@ class Outbox(Sender, PeerProtocol):
 
         patterns = [topic for topic in starts if topic[0] == PATTERN]
         first_ms = min(starts.values())[0]
-        recent = list(takewhile(lambda message: message.at_ms > first_ms, reversed(self.kept)))
-        return [message for message in reversed(recent) if not message.receivers >> member & 1
-                and any(is_owed(message, topic) for topic in message.topics)]
+        missed = []
+        passed: set[Topic] = set()         # another subscription there has had a later message
+        for message in takewhile(lambda one: one.at_ms > first_ms, reversed(self.kept)):
+            if not message.receivers >> member & 1:
+                if any(topic not in passed and is_owed(message, topic) for topic in message.topics):
+                    missed.append(message)
+            elif len(set(message.topics)) == 1 and message.kind != EXPIRED_KIND:
+                passed.update(message.topics)
+        return missed[::-1]
 
     # -- time and connections -----------------------------------------------------------------
 

@@ -18,8 +18,8 @@ cdef enum:
 cdef class Outgoing:
     """A `B` frame for those who listen to any of its `topics`, which are plain or shard channels."""
 
-    cdef readonly object topics
-    cdef object kind, key
+    cdef readonly object topics, kind
+    cdef object key
     cdef object body                   # bytes, or a function that makes them for a member
     cdef Py_ssize_t size
     cdef public object receivers
@@ -38,6 +38,7 @@ cdef class Sender:
     cdef public int64_t stalled_ms     # without a tick by then, this node has stalled
     cdef readonly int64_t number       # of the last message
     cdef readonly Py_ssize_t kept_bytes
+    cdef dict gaps                     # after a stall: topic -> the members that lack a kept message of it
     cdef public dict late              # member -> {topic: after which time and number it is owed messages}
 
     def __init__(self, local):
@@ -53,8 +54,9 @@ cdef class Sender:
         """Send a frame where clients listen to any of these channels, and return those members."""
         if self.late:
             self.send_late()
-        cdef Outgoing message = self.keep(topics, kind, key, body, size, 0)
-        message.receivers = self.receivers_of(topics, message.at_ms)
+        cdef int64_t now_ms = self.env.steady_ms()
+        cdef Outgoing message = self.keep(topics, kind, key, body, size, now_ms,
+                                          self.receivers_of(topics, now_ms))
         if message.receivers:
             self.send_to(members_in(message.receivers), message)
         return message.receivers
@@ -66,12 +68,29 @@ cdef class Sender:
             receivers |= (<dict>self.holders[kind]).get(channel, 0)
             if kind == PLAIN and self.holders[PATTERN]:
                 receivers |= self.audience.fitting(PATTERN, channel)[1]
-        by_kind = self.by_kind if self.is_selective and self.caught_up_ms <= now_ms < self.stalled_ms else -1
+        by_kind = self.by_kind if self.is_selective else -1
+        if self.caught_up_ms <= now_ms < self.stalled_ms:
+            self.gaps = None
+        else:
+            by_kind |= ~self.lacking(topics)
         if by_kind:
             for member, kinds in self.local.relay.listening.items():
                 if kinds & wanted:
                     receivers |= by_kind & 1 << member
         return receivers
+
+    cdef object lacking(self, topics):
+        """Return the members that may yet be sent an earlier message of these, which must come first."""
+        cdef Outgoing message
+        cdef object members = 0
+        if self.gaps is None:
+            self.gaps = {}
+            for message in self.kept:
+                for topic in message.topics:
+                    self.gaps[topic] = self.gaps.get(topic, 0) | ~message.receivers
+        for topic in topics:
+            members |= self.gaps.get(topic, 0)
+        return members
 
     cpdef send_to(self, members, Outgoing message):
         frame = None
@@ -85,7 +104,7 @@ cdef class Sender:
                 frame = frame_of("B", message.key, message.body, flags=message.kind)
             self.local.relay.send(member, frame)
 
-    cpdef Outgoing keep(self, topics, kind, key, body, Py_ssize_t size, receivers):
+    cpdef Outgoing keep(self, topics, kind, key, body, Py_ssize_t size, int64_t now_ms, receivers):
         """Keep a message for the members that are not among its receivers, and may turn out to want it."""
         cdef Outgoing message = Outgoing.__new__(Outgoing)
         message.topics = topics
@@ -95,14 +114,13 @@ cdef class Sender:
         message.size = size + OVERHEAD_BYTES
         message.receivers = receivers
         message.unsent = 0
-        if self.is_selective:
-            self.number += 1
-            message.number = self.number
-            message.at_ms = self.env.steady_ms()
-            self.kept_bytes += message.size
-            while self.kept_bytes > KEPT_BYTES_MAX and self.kept:
-                self.kept_bytes -= (<Outgoing>self.kept.popleft()).size
-            self.kept.append(message)
+        self.number += 1
+        message.number = self.number
+        message.at_ms = now_ms
+        self.kept_bytes += message.size
+        while self.kept_bytes > KEPT_BYTES_MAX and self.kept:
+            self.kept_bytes -= (<Outgoing>self.kept.popleft()).size
+        self.kept.append(message)
         return message
 
     def forget_before(self, int64_t at_ms):

@@ -110,7 +110,7 @@ class Subscription:
                 raise Anomaly(f"{self} misses {text}")
 
     def had_a_way(self, published):
-        """Before the upgrade, a node keeps nothing for subscriptions of which a fault has kept it unaware."""
+        """Before the upgrade, subscriptions have no times, so nothing is sent for one that is heard late."""
         machine, link = published.machine, self.link_from(published.machine)
         return machine is self.connection.machine or (
             machine.generation == published.generation and link.open and link.epoch == published.epoch

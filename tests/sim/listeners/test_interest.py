@@ -79,6 +79,19 @@ def test_a_node_that_was_cut_off_sends_what_it_has_published_since_the_subscript
         assert texts(client).count(b"expired") == 1
 
 
+def test_a_node_that_freezes_while_it_is_cut_off_keeps_the_order_of_a_channel():
+    with simulated("aaa", break_ms=(60_000, 60_000)) as cluster:
+        client, publisher = client_at(cluster, 0, ("SUBSCRIBE", "old")), cluster.connect(1)
+        cluster.network.block([(0, 1)], 1)
+        client.call("SUBSCRIBE", "new")
+        publisher.call("PUBLISH", "new", 1)
+        cluster.machines[1].pause(1000)
+        publisher.call("PUBLISH", "new", 2)
+        cluster.network.block([(0, 1)], -1)
+        cluster.wait_ms(50)
+        assert texts(client) == [b"1", b"2"]
+
+
 def test_a_restarted_node_publishes_and_subscribes_before_it_has_met_the_others():
     with simulated("abc", 300) as cluster:
         old = client_at(cluster, 0, ("SUBSCRIBE", "c"))
@@ -89,6 +102,18 @@ def test_a_restarted_node_publishes_and_subscribes_before_it_has_met_the_others(
         old.call("PUBLISH", "d", "to it")
         cluster.wait_ms(1000)
         assert (texts(old), texts(new)) == ([b"from it"], [b"to it"])
+
+
+def test_a_node_that_was_down_during_the_upgrade_publishes_before_it_hears_of_that():
+    with simulated("abc", 20, first_version=3) as cluster:
+        client = client_at(cluster, 0, ("SUBSCRIBE", "c"))
+        cluster.machines[1].crash(False)
+        cluster.upgrade.ask()
+        cluster.wait_until(lambda: cluster.machines[0].document.cluster_version > 3)
+        cluster.machines[1].start()
+        client_at(cluster, 1, ("PUBLISH", "c", "early"))
+        cluster.wait_ms(500)
+        assert texts(client) == [b"early"]
 
 
 def test_subscriptions_and_copies_outlast_the_upgrade():

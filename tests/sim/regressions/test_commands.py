@@ -15,7 +15,6 @@ from cluster.quorum import outcome
 from cluster.quorum.levels import QUORUM
 from cluster.repair.format import FETCH
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes
-from tests.sim.client import Client
 from tests.sim.elements.growth import tiny_pages
 from tests.sim.failover.scenario import failover
 from tests.sim.fixed import late_increment
@@ -61,7 +60,7 @@ def test_a_command_does_not_wait_for_its_key_without_end():
 
 def test_a_command_that_loads_items_over_a_lossy_network_is_answered(search, monkeypatch):
     """A fetch that makes progress puts the deadline off, so these clients wait longer than others."""
-    monkeypatch.setattr(Client, "patience_ms", 10_000)
+    monkeypatch.setattr("tests.sim.client.PATIENCE_TIMEOUTS", 10)
     search.reach(lambda seed: replace(SCENARIOS["shipped"](seed), loss=0.1, delay_ms=15),
                  marks("progress prolongs a command"), 89000134)
 

@@ -25,7 +25,6 @@ from cluster.storage.store cimport Span
 from cluster.versions.version cimport Version
 from libc.stdint cimport uint64_t
 
-from cluster.branches import reached
 from cluster.bus.wire import BadFrame
 from cluster.commits.entries import split_entries, tail_versions
 from cluster.versions.fields import Malformed
@@ -94,7 +93,6 @@ cdef class KeptEntries:
             raise BadFrame("a term of another member")
         versions = self.rebuild(frame, group) if frame.body_bytes else self.take((group, term, index))
         if versions is None:
-            reached("a replica asks for the body of a chosen entry")
             return self.coordinator.answers.acknowledge(member, link, frame, NOTHING, 0, b"")
         return self.store(member, link, frame.header, versions)
 

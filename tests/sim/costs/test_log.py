@@ -96,17 +96,23 @@ def test_round_trips_of_a_thin_load_of_new_keys_beside_sets(dcs, round_trip_ms):
         assert client.took_ms // round_trip_ms == AT_LEADER[dcs] + 1
 
 
-def test_followers_that_have_to_read_their_disks_cost_no_round_trip():
-    with simulated("abc", 70, jitter=JITTER) as cluster:
-        leader, *followers = cluster.replicas_of("n")
-        client = cluster.connect(leader)
-        cluster.load([client], lambda _: [("INCR", "n")], 1000)
-        cluster.wait_ms(100)
-        for follower in followers:
-            cluster.machines[follower].node.engine.flush()
-        with cluster.counting() as traffic:
-            client.call("INCR", "n")
-        assert traffic.frame_count(kinds="d") and client.round_trips == 1
+def flush_memtables(cluster):
+    cluster.wait_ms(100)
+    for machine in cluster.machines:
+        machine.node.engine.flush()
+
+
+@pytest.mark.parametrize("dcs", AT_LEADER)
+def test_keys_and_receipts_on_the_disks_cost_no_round_trip(dcs):
+    with simulated(dcs, 70, jitter=JITTER) as cluster:
+        for node in client_nodes(cluster, "n", 0):
+            client = cluster.connect(node)
+            cluster.load([client], lambda _: [("INCR", "n")], 700)
+            flush_memtables(cluster)
+            with cluster.counting() as traffic:
+                client.call("INCR", "n")
+            assert traffic.frame_count(kinds="d") and not traffic.frame_count(kinds="R")
+            assert_round_trips(cluster, client, node, "n")
 
 
 @pytest.mark.parametrize("dcs, key_count, are_all_led", [("abc", 1, False), ("abc", 16, True),

@@ -10,6 +10,7 @@ from unittest.mock import patch
 import pytest
 
 from cluster.bus.wire import split_frame
+from cluster.commits import kept_entries
 from cluster.commits.entries import split_entries
 from cluster.node import ClusterNode
 from tests.sim.history import OK
@@ -52,10 +53,15 @@ def test_a_history_is_strictly_serializable(layout):
     ("no-lease", "three", twice("link"), {"break_ms": (10, 20), "clients": 8}),
     ("gap", "three", [one for at_ms in MOMENTS_MS for one in lost_entry(at_ms)], {}),
     ("hidden-entries", "five", [one for at_ms in MOMENTS_MS for one in uninformed_successor(at_ms)], {}),
-    ("other-entry", "five", twice("isolate"), {"bursts": (3,)}),
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_a_canary_is_caught(search, canary, layout, ambushes, changes):
     search.catch_alone(lambda seed: staged(seed, layout, ambushes, **changes), canary)
+
+
+@pytest.mark.slow
+def test_a_follower_that_counts_without_the_body_is_caught(search, monkeypatch):
+    monkeypatch.setattr(kept_entries, "KEPT_BYTES_MAX", 0)         # each entry displaces the one before
+    search.catch_alone(lambda seed: staged(seed, "five", twice("isolate"), delay_ms=10), "lost-body")
 
 
 @pytest.mark.slow

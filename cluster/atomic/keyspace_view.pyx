@@ -532,7 +532,8 @@ cdef class KeyspaceView(Database):
             return
         cdef Plan plan = view.coordinator.roster.plan_of(self.stored(b""))
         if plan.partition == view.leader.plan.partition:
-            work = view.coordinator.standings.terms.work_for(view.leader.log, view.leader.term, view.execution)
+            terms = view.coordinator.standings.terms
+            work = terms.work_for(view.leader.log, view.leader.term, view.execution)
             if work is not None:
                 large_of(view).opening.work = work
                 raise NeedsDisk

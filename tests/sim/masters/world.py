@@ -85,7 +85,7 @@ class SentinelNode(ServingNode):
 
     def has_the_first_map(self):
         view, claims = self.front.cluster, self.router.redirects.masters.claims
-        firsts = [replicas[0] for replicas in view.document.placement]
+        firsts = [replicas[0] for replicas in view.ranks]
         return view.masters == firsts and not view.unannounced and all(
             first == self.number or claims.get(first, 0) >> partition & 1
             for partition, first in enumerate(firsts))

@@ -1,9 +1,8 @@
 """Reads of which another node has the answer: the one that coordinates the writes of their keys.
 
 For such a key this node would have to hear a second replica, for each client that asks. That one has all by
-itself while it holds the lease of the partition (leases.pyx), or if it is the only replica. So what clients
-want to know of it leaves in one frame when all that are ready were served (`depart`), and the values come
-back in one.
+itself while it holds the lease of the partition (leases.pyx). So what clients want to know of it leaves in
+one frame when all that are ready were served (`depart`), and the values come back in one.
 
 What it does not answer is read as if it had not been asked: it reaches too few replicas, is slow, or gone.
 The partition rests for a moment then, and is read in the usual way.
@@ -81,8 +80,7 @@ cdef class Consulting(Course):
     cdef int whom(self, Plan plan, int level) except -2:
         """The member that is worth asking about a partition, or -1."""
         cdef int member
-        cdef bint is_leased = plan.need(level, False).leased and self.leases.wanted and plan.may_lease
-        if not (is_leased or plan.count == 1):
+        if not self.leases.wanted or not plan.may_lease or not plan.need(level, False).leased:
             return -1
         if self.resting and plan.partition in self.resting:
             if self.env.monotonic_ms < self.resting[plan.partition]:

@@ -12,12 +12,3 @@ def test_an_increment_makes_no_request_to_read():
             count, before = client.call("INCR", "k"), requests.next_id
             assert client.call("INCR", "k") == count + 1
             assert requests.next_id == before + 1, "only its entry is a request"
-
-
-def test_pipelined_gets_are_forwarded_in_one_frame():
-    with simulated("aa", replication=1) as cluster:
-        client = cluster.connect(1 - cluster.replicas_of("k")[0])
-        client.call("SET", "{k}9", "last")
-        with cluster.counting() as traffic:
-            assert client.pipeline(*[("GET", f"{{k}}{number}") for number in range(10)]) == b"last"
-        assert traffic.by_kind(traffic.frames, kinds="Rp") == {"p": 1}

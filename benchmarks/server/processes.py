@@ -26,7 +26,7 @@ from benchmarks.server.servers import Server
 
 COMMANDS, PIPELINES = ("SET", "GET", "INCR"), (1, 16)
 KEYS, VALUE_BYTES = 10_000, 100
-PIPELINED_TIMES = 4            # as many commands are sent in pipelines
+PIPELINED_TIMES = {"SET": 10, "GET": 20, "INCR": 5}        # as many, or periodic work would count too much
 PORTS = range(7500, 8000, 3)   # the shared one, and one for each process
 BUS_OFFSET = 10_000
 RUN_S_MAX = 120
@@ -40,7 +40,7 @@ class Column(NamedTuple):
 
 def main() -> None:
     options = parse()
-    rows = list(product(options.commands, PIPELINES))
+    rows: list[tuple[str, int]] = list(product(options.commands, PIPELINES))
     samples = defaultdict(list)
     with contextlib.ExitStack() as stack:
         columns = list(start_servers(stack, options.baseline))
@@ -48,7 +48,7 @@ def main() -> None:
             cpu_us(column, command, PIPELINES[-1], options.requests)
         for turn in range(options.rounds):
             for row, column in product(rows, columns[::-1] if turn % 2 else columns):
-                samples[row, column.title].append(cpu_us(column, *row, options.requests))
+                samples[row, column.title].append(cpu_us(column, row[0], row[1], options.requests))
             print(f"round {turn + 1} of {options.rounds}", file=sys.stderr, flush=True)
     print("| µs of CPU for each command |", " | ".join(column.title for column in columns), "|")
     print("| --- |" + " ---: |" * len(columns))
@@ -96,7 +96,7 @@ def are_free(first_port: int) -> bool:
 
 def cpu_us(column: Column, command: str, pipeline: int, requests: int) -> float:
     """Run one load. Raises RuntimeError if a command fails, which ends redis-benchmark."""
-    count = requests * (PIPELINED_TIMES if pipeline > 1 else 1)
+    count = requests * (PIPELINED_TIMES[command] if pipeline > 1 else 1)
     port = column.server.port + column.is_cluster_client       # it takes this port for that of one process
     words = ["redis-benchmark", "-q", "-p", port, "-t", command, "-n", count, "-P", pipeline,
              "-r", KEYS, "-d", VALUE_BYTES, *["--cluster"] * column.is_cluster_client]

@@ -515,7 +515,8 @@ cdef PendingReply reserve(Pipeline pipeline, int db, int resp, Levels levels, ke
                  else roster.wide_scope_of(first_of(keys), levels.write))
         batch = None if traits & IS_PRIVATE else shared.get(scope)
         if (batch is None or batch.traits & IS_PRIVATE or batch.traits & IS_BLIND != is_blind
-                or not batch.has_room(db, resp, levels, 2, SHARED_BYTES_MAX) or goes_another_way(batch, traits)):
+                or not batch.has_room(db, resp, levels, 2, SHARED_BYTES_MAX)
+                or goes_another_way(batch, traits)):
             batch = new_batch(batches.router, roster, db, resp, levels)
             batch.scope = scope
     pending = pipeline.join(batch, keys, traits & TOUCHES_OTHERS, traits & IS_SILENT)

@@ -6,7 +6,7 @@ Until an entry is chosen its versions are only *staged*: the leader's next comma
 does. So a replica's data holds only chosen entries, and repair may copy it in any order. A chosen entry is
 applied like any other write (requests/writes.pyx), which brings hints, read leases and moves along. Where the
 leader and one follower are a majority, that follower applies the entry as it logs it, and a command takes one
-round trip; otherwise it takes two, and the second only names the entry (kept_entries.pyx).
+round trip; otherwise it takes two, and the second only names the entry (chosen_entries.pyx).
 
 Many entries are in flight. A follower logs them without gaps, so an entry is chosen only after all before
 it, and proposers are answered in order. The entries that one batch of commands makes in the logs of several

@@ -1,6 +1,6 @@
 from cluster.bus.roster cimport Roster
 from cluster.bus.wire cimport Frame
-from cluster.commits.kept_entries cimport KeptEntries
+from cluster.commits.chosen_entries cimport KeptEntries
 from cluster.commits.leader cimport Leader
 from cluster.commits.log cimport ReplicaLog, Slots
 from cluster.quorum.plan cimport Plan

@@ -5,7 +5,7 @@
 
 The literals and the results of the patches, in order, are the whole body (entries.pyx), which has the first
 `size`. A literal ends with the key of the value that follows. The base of its patch is what the follower has
-kept (kept_entries.pyx) or stored of that key, and both its dot and the patch's checksum must be right.
+kept (chosen_entries.pyx) or stored of that key, and both its dot and the patch's checksum must be right.
 Replicas may hold different bytes under one dot, and values that contain CRCs of their own may differ with
 equal checksums.
 

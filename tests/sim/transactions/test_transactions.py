@@ -10,7 +10,7 @@ from unittest.mock import patch
 import pytest
 
 from cluster.bus.wire import split_frame
-from cluster.commits import kept_entries
+from cluster.commits import chosen_entries
 from cluster.commits.entries import split_entries
 from cluster.node import ClusterNode
 from tests.sim.history import OK
@@ -60,7 +60,7 @@ def test_a_canary_is_caught(search, canary, layout, ambushes, changes):
 
 @pytest.mark.slow
 def test_a_follower_that_counts_without_the_body_is_caught(search, monkeypatch):
-    monkeypatch.setattr(kept_entries, "KEPT_BYTES_MAX", 0)         # each entry displaces the one before
+    monkeypatch.setattr(chosen_entries, "KEPT_BYTES_MAX", 0)         # each entry displaces the one before
     search.catch_alone(lambda seed: staged(seed, "five", twice("isolate"), delay_ms=10), "lost-body")
 
 

@@ -214,7 +214,7 @@ cdef class SharedRead(Sink):
 cdef tuple conditions_of(Execution execution, bytes key):
     """Return what has to be equal for the sender of a read and for a command that shares it, or None if the
     stored key is not shared. This replica may lack the writes of another term, of other replicas, of a flush,
-    and those that its store has refused."""
+    those that its store has refused, and those that its busy signal has let pass (bus/work.pyx)."""
     cdef Coordinator coordinator = execution.coordinator
     cdef Plan plan = coordinator.roster.plan_of(key)
     cdef Leader leader = execution.leader
@@ -224,7 +224,7 @@ cdef tuple conditions_of(Execution execution, bytes key):
         return None
     return (key, execution.read_level, execution.read_flags(), execution.levels.read_timeout_ms,
             None if leader is None else (leader.log.group, leader.term), plan.since, plan.readable,
-            coordinator.sweeps.holds.rounds, coordinator.leases.dropped_beat)
+            coordinator.sweeps.holds.rounds, coordinator.leases.dropped_beat, coordinator.roster.work.signals)
 
 
 cdef bint is_stored(Coordinator coordinator, Read request) except -1:

@@ -3,6 +3,7 @@
 import pytest
 
 from cluster.placement.cluster_version import NEWEST
+from resp_kv.scripting.lua import Lua
 from tests.resp_kv.rig import ReplyError
 from tests.sim.costs.cluster import simulated
 from tests.sim.search import reaching
@@ -153,3 +154,33 @@ def test_plain_sets_of_a_busy_counter_succeed_far_from_its_leader(dcs, level):
         replies = cluster.load(
             clients, lambda client: [("SET", "k", 0) if client is far else ("INCR", "k")], 1000)
         assert not [reply for reply in replies if isinstance(reply, ReplyError)]
+
+
+@pytest.mark.parametrize("dcs", ["aaa", "abc"])
+def test_a_waiter_sees_a_set_that_a_busy_leader_has_let_pass(dcs, monkeypatch):
+    """The waiter's second key is read ahead without its lock, so the busy signal does not name it."""
+    with simulated(dcs, 70, delay_ms=20 if dcs == "aaa" else 0.1) as cluster:
+        leader, *others = [cluster.machines[node] for node in cluster.replicas_of("k")]
+        busy, waiter = (connect(cluster, leader.number, "ALL", "QUORUM") for _ in range(2))
+        writer, work = cluster.connect(others[0].number), leader.node.coordinator.roster.work
+        promises, replies = [], []
+        monkeypatch.setattr(Lua, "write_log", lambda *_: promises.append((work.slot | work.flags, work.keys)))
+        busy.call("INCR", "{k}b")
+        cluster.load([busy], lambda _: [("EVAL", "return 1", 1, "{k}a")], 1000)
+        busy.ask([("EVAL", "redis.call('GET', KEYS[1]) redis.log(redis.LOG_WARNING, '')", 1, "{k}a")], id)
+        cluster.wait_ms(15)
+        waiter.ask([("EVAL", "return redis.call('INCR', KEYS[2])", 2, "{k}a", "{k}b")], replies.append)
+        cluster.wait_until(lambda: promises)
+        leader.pause(1700)
+        for stalled_ms in range(0, 1600, 100):
+            is_promised = stalled_ms >= work.promise_after_ms
+            work.signals += 2 * is_promised
+            for node in (machine.node for machine in others):
+                node.deliver(node.coordinator.roster.hear_busy, leader.number,
+                             *(promises[0] if is_promised else (work.slot, 0)))
+            if stalled_ms == 700:
+                writer.ask([("SET", "{k}b", 100)], replies.append)
+            cluster.wait_ms(100)
+        assert len(replies) == 1 and not isinstance(replies[0], ReplyError)
+        cluster.wait_until(lambda: len(replies) == 2)
+        assert (replies[1], writer.call("GET", "{k}b")) == (101, b"101")

@@ -50,6 +50,7 @@ class BusyNode(BankNode):
         if self.loop.now_ms >= self.busy_until_ms:
             return
         named = self.world.canary.promises(*promise) if self.loop.now_ms >= promises_ms else (work, 0)
+        self.coordinator.roster.work.signals += 2 * (self.loop.now_ms >= promises_ms)
         for member in self.members:
             other = self.world.machines[member].node
             if other not in (None, self) and not self.world.network.cut[self.number][member] and (

@@ -14,6 +14,7 @@ import pytest
 from cluster.bus.wire import frame_of, split_frame
 from cluster.leases import lengths
 from cluster.leases.limit import FILE, UNUSED_MS, LeaseLimit
+from cluster.repair.format import KNOWS
 from cluster.timing import timers
 from tests.resp_kv.rig import ReplyError
 from tests.sim.costs.cluster import simulated
@@ -222,3 +223,14 @@ def test_a_busy_holder_promises_nothing_while_a_lease_runs_whose_length_has_shru
             scene.cluster.wait_ms(50)
             assert work.promise_after_ms >= leases_of(scene.others[0]).left_ms()
         assert work.promise_after_ms == 401
+
+
+def test_a_restarted_node_lets_no_move_end_while_a_forgotten_lease_may_run():
+    with staged() as scene:
+        scene.hold("GET", "k")
+        wait_ms = wait_after_restart_ms(scene.others[0])
+        repairer = scene.others[0].node.whole.repairer
+        scene.cluster.wait_ms(wait_ms - 50)
+        assert not repairer.knows(0, repairer.saved_epoch) & KNOWS
+        scene.cluster.wait_ms(100)
+        assert repairer.knows(0, repairer.saved_epoch) & KNOWS

@@ -19,7 +19,7 @@ from cluster.centre_relay.format import PROBE, RELAYED, REPORT, pack_numbers
 from cluster.centre_relay.patience import lag_ms_max, patience_ms
 from cluster.timing import timers
 
-NEVER_HELD = b"oGt"            # the relay's own frames, gossip, and the pings that measure the distance
+NEVER_HELD = b"oG"             # the relay's own frames, and gossip
 HELD_BYTES_MAX = 64 << 20      # of one link; beyond that the missing frames are lost, as on the way
 RELEASE_BYTES_MAX = 1 << 20    # at a time
 OVERDUE_MAX = 256              # numbers in one report

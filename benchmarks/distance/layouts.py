@@ -23,7 +23,7 @@ class Layout(NamedTuple):
     dcs: str
     active: str
     directives: Sequence[str]
-    jobs: Mapping[str, object]
+    jobs: Mapping[str, Any]
 
 
 LAYOUTS = {

@@ -40,6 +40,7 @@ ELSEWHERE = ("tempest", "churn", "elements", "growth", "waiting", "transactions"
 @pytest.mark.parametrize("scenario, first, count", [
     ("", 0, 4), slow("", 4, 4), slow("", 8, 4), ("tempest", 0, 8), slow("tempest", 8, 8),
     slow("rot", 1, 3), slow("whole-rot", 1, 6), long("rot", 4, 100), long("whole-rot", 7, 200),
+    slow("distant", 1, 8), long("distant", 9, 100),
     slow("shipped", 1, 6), long("shipped", 7, 120), long("", 12, 20), long("tempest", 16, 284)])
 def test_nothing_is_lost_and_nothing_is_made_up(scenario, first, count):
     failures = list(run_many(FIRST + first, count, scenario, PROCESSES))

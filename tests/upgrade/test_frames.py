@@ -14,6 +14,7 @@ from tests.upgrade import frames
 from tests.upgrade.releases import BEFORE
 
 HERE = Path(__file__).parent
+NEWER_KINDS = {"0.4.0": "dox"}             # which that release cannot have sent
 RECORDINGS = {version: list(map(json.loads, (HERE / f"frames-{version}.jsonl").read_text().splitlines()))
               for version in VERSIONS.values() if version != "0.1.0"}
 
@@ -41,5 +42,5 @@ def test_the_handshake_has_the_same_bytes(version):
 
 def test_each_kind_of_the_manual_is_recorded():
     manual = (HERE.parents[1] / "docs/internals/wire-format.md").read_text().partition("## Kinds")[2]
-    kinds = set(re.findall(r"^\| `(.)` \|", manual, re.MULTILINE))
+    kinds = set(re.findall(r"^\| `(.)` \|", manual, re.MULTILINE)) - set(NEWER_KINDS.get(BEFORE, ""))
     assert len(kinds) > 30 and kinds <= {recorded["shape"][0] for recorded in RECORDINGS[BEFORE]}

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 from cluster.quorum import outcome
-from cluster.quorum.failure import refusal
+from cluster.quorum.failure import Failure, refusal
 from cluster.quorum.levels import stamping_level
 from cluster.requests.request import Sink
 
@@ -31,17 +31,20 @@ class CausalWrite(Sink):  # type: ignore[misc]  # a compiled class without a stu
             coordinator.read(key, level, levels.write_timeout_ms, self, levels.flags)
 
     def finished(self, request: Any) -> None:
+        self.decide(request, request.text)     # a replica that refuses later replaces the request's text
+
+    def decide(self, request: Any, failure: Failure) -> None:
         """Where too few replicas are reached, the write is refused in its own words, or run elsewhere."""
         tally = request.tally
         if request.not_begun or tally.need.is_met(tally.acks | tally.refused):
             self.router.run(self.job, self.then)
         elif tally.need.is_possible(tally.acks | tally.refused, tally.open):   # a refusal has ended the read
-            self.router.coordinator.env.call_later(POLL_MS, lambda: self.finished(request))
-        elif request.text.code == "TIMEOUT":
+            self.router.coordinator.env.call_later(POLL_MS, lambda: self.decide(request, failure))
+        elif failure.code == "TIMEOUT":
             roster = self.router.coordinator.roster
             limit = outcome.directive_of(roster, request.timeout_ms, True)
             level = outcome.of_level(self.job.levels.write, True, outcome.silent_in(roster, request, False))
             self.then(None, refusal(
                 f"TIMEOUT too few replicas responded within {request.timeout_ms} ms ({level}{limit})"))
         else:
-            self.then(None, request.text if request.text.definite else refusal(request.text))
+            self.then(None, failure if failure.definite else refusal(failure))

@@ -84,6 +84,18 @@ def test_errors_speak_of_the_write(nodes):
     assert nodes.ask(2, "KV.GET k R 3")[1] == []
 
 
+def test_a_refusal_after_the_end_of_its_read_leaves_the_error(tmp_path):
+    with closing(FaultyNodes(tmp_path, 5)) as nodes:
+        nodes.split([0, 1, 2])
+        for number in 1, 2:
+            nodes[number].coordinator.replica.set_refilling(0, True)
+        nodes.lose_frames(lambda frame: frame.kind == "R")
+        writer = nodes.begin(2, CAUSAL)
+        nodes.deliver_late([frame for frame in nodes.lost if frame[1] == 1])
+        nodes.split([1, 2])
+        assert "nothing was done" in str(nodes.finish(writer))
+
+
 def test_writers_of_one_key_do_not_take_turns(nodes):
     nodes.lose_frames(lambda frame: True)
     writers = [nodes.begin(2, CAUSAL) for _ in range(20)]

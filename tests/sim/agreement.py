@@ -11,6 +11,7 @@ PATIENCE_MS = 300_000
 LOOK_MS = 20                    # looking costs more than most events
 AGAIN_MS = 1000
 OLD_MS = 5_000                  # by then no proof leaves a write out
+INTERVAL_ROUND_TRIPS = 50       # at least, between the routine rounds of a partition
 ROUNDS = 2                      # the line is what was proved a round before
 
 
@@ -32,6 +33,7 @@ class Agreement:
     def reach(self):
         """Raises Violation."""
         since_hlc = min(machine.wall_ms() for machine in self.world.machines) - OLD_MS << 16
+        self.space_rounds()
         self.ask()
         end_ms = self.loop.now_ms + PATIENCE_MS
         while not self.is_proved(since_hlc) and self.loop.now_ms < end_ms:
@@ -42,6 +44,13 @@ class Agreement:
         if not self.is_proved(since_hlc):
             raise Violation(f"partitions are not proved: {self.complaint(since_hlc)}",
                             self.world.keys[0], [], self.loop.now_us)
+
+    def space_rounds(self):
+        """A scenario's interval can be shorter than a distant round. Then some round would always run."""
+        least_ms = INTERVAL_ROUND_TRIPS * 2 * self.world.options.distance_ms
+        for repairer in [node.repairer for node in self.nodes]:
+            if repairer.options.interval_ms < least_ms:
+                repairer.options = repairer.options._replace(interval_ms=least_ms)
 
     def ask(self):
         for node in self.nodes:

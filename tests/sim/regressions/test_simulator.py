@@ -8,6 +8,7 @@ import pytest
 from cluster.placement.document import DOCUMENT_FILE
 from tests.sim.changes import Change
 from tests.sim.checkers import Violation, check_nothing
+from tests.sim.costs.cluster import simulated
 from tests.sim.elements.checkers import check_kept
 from tests.sim.elements.endings import may_hit
 from tests.sim.faults import Fault
@@ -149,3 +150,9 @@ def test_a_death_waits_for_a_machine_that_has_forgotten_writes():
         world.ask("SEE", 1, "SERIAL")
 
     ScriptedWorld(script, modes=("serial",), one_forgets=True, gossip=True).run()
+
+
+def test_partitions_are_seen_to_be_proved_although_a_round_outlasts_the_interval():
+    with simulated("abc", 300, partitions=16, repair_interval_ms=600) as cluster:
+        cluster.agreement.reach()
+        assert cluster.agreement.is_proved(1)

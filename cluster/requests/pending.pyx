@@ -422,17 +422,33 @@ cdef class Requests:
         return True
 
     def awaits_work(self, Request request):
-        """Return whether the time-out of a request begins again. It does while a replica is busy, and when
-        enough replicas have stored a write, and only a lease holder that is slow has yet to hear of it."""
+        """Return whether the time-out of a request begins again. It does while a replica is busy, and while
+        a write is held back, or may be so at its coordinator."""
         cdef Roster roster = self.roster
-        cdef Tally tally = request.tally
-        is_held_back = tally.bound != 0 and tally.need.met(tally.acks)
-        if not ((is_held_back or roster.is_patient(request.plan))
+        if not ((is_held_back(request) or awaits_distant_write(roster, request)
+                 or roster.is_patient(request.plan))
                 and roster.is_worth_waiting(request.plan, request.level, request.timeout_ms)
                 and request.deadline.may_begin(roster, request.plan)):
             return False
         self.await_timeout(request)
         return True
+
+
+cdef bint is_held_back(Request request) except -1:
+    """Return whether enough replicas have stored a write, and only a lease holder or a leader has yet to hear
+    of it. At a distance, most of that time passes while the replicas are asked again."""
+    cdef Tally tally = request.tally
+    cdef uint32_t asked_again = (<Write>request).taken_by & tally.open if type(request) is Write else 0
+    if request.plan.mine >= 0:
+        asked_again &= ~(1 << request.plan.mine)
+    return tally.bound | asked_again != 0 and tally.need.met(tally.acks | asked_again)
+
+
+cdef bint awaits_distant_write(Roster roster, Request request) except -1:
+    """Return whether a write is at a responsive coordinator, where a distant election can hold it back for
+    more than a time-out. That node reports the outcome, also if it times out."""
+    return type(request) is Write and request.target >= 0 and roster.is_responsive(request.target) and (
+        roster.distance_at(request.plan, request.level) != 0)
 
 
 cdef uint32_t way_of(Roster roster, Request request) noexcept:

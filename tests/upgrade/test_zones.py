@@ -29,5 +29,5 @@ def test_zones_are_upgraded(tmp_path):
         eventually(lambda: run("cluster", "upgrade", "--at", cluster[0].address)[0] == 0)
         eventually(lambda: {node.client().info()["cluster_version"] for node in cluster.nodes} == {NEWEST})
         check_one_redis(cluster.nodes[:2])
-        findings, advice = doctor(cluster[0].port)
-        assert "database 2 is in mixed use" in findings and "until the cluster is upgraded" not in advice
+        _, advice = doctor(cluster[0].port)
+        assert "database 2 is in mixed use" in advice and "until the cluster is upgraded" not in advice

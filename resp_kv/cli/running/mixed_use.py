@@ -1,8 +1,9 @@
 """What `resp-kv doctor` says about a whole database that is written through more than one commit log.
 
-Such a database has one log over all replicas, and one in each data centre for the LOCAL levels. What clients
-have really done is a finding. The configured levels only give a recommendation, since they may be meant for
-other databases. Nodes before release 0.5.0 do not tell what their clients have done.
+Such a database has one log over all replicas, and one in each data centre for the LOCAL levels. Use of both
+kinds is a finding, since the clients at QUORUM then lose their guarantees. Local logs alone give a
+recommendation, as they suit caches. So do the configured levels, which may be meant for other databases.
+Nodes before release 0.5.0 do not tell what their clients have done.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -55,11 +56,14 @@ def of_witnesses(witnesses: Sequence[Witness], cluster_version: int) -> tuple[li
     rows = {database: row for witness in witnesses for database, row in witness.rows.items()}
     if not rows:
         return [], []
-    findings = [f"database {database} is in mixed use, so it is not one Redis: {HARM}. In the last "
-                f"{LATELY_MINUTES} minutes it was written through {described(writers)}. {REMEDY}"
-                for database in sorted(rows) if len(writers := recent_writers(witnesses, database)) > 1]
+    findings: list[str] = []
+    remarks: list[str] = []
+    for database in sorted(rows):
+        if len(writers := recent_writers(witnesses, database)) > 1:
+            (findings if None in writers else remarks).append(
+                f"database {database} is in mixed use, so it is not one Redis: {HARM}. In the last "
+                f"{LATELY_MINUTES} minutes it was written through {described(writers)}. {REMEDY}")
     databases = f"database{'s' * (len(rows) > 1)} {', '.join(map(str, sorted(rows)))}"
-    remarks = []
     if len(writers := configured_writers(witnesses, max(len(row["replicas"]) for row in rows.values()))) > 1:
         remarks.append(f"the configured levels allow mixed use of {databases}, in which {HARM}. They write "
                        f"through {described(writers)}. {REMEDY}")

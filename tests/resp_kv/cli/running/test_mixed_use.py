@@ -23,12 +23,15 @@ def test_one_log_for_each_database_is_sound(witnesses):
     assert of_witnesses(witnesses, NEWEST) == ([], [])
 
 
-@pytest.mark.parametrize("first, log", [(node("a:1", 0), "the log over all replicas"),
-                                        (node("a:1", local_ms=0), "the local log of a")])
-def test_what_clients_have_done_is_a_finding(first, log):
-    [finding], remarks = of_witnesses([first, node("b:1", local_ms=9000)], NEWEST)
+def test_local_writes_beside_those_of_a_majority_are_a_finding():
+    [finding], remarks = of_witnesses([node("a:1", 0), node("b:1", local_ms=9000)], NEWEST)
     assert finding.startswith("database 1 is in mixed use") and "use QUORUM" in finding and not remarks
-    assert f"{log} (clients of a:1) and the local log of b (clients of b:1)" in finding
+    assert "the log over all replicas (clients of a:1) and the local log of b (clients of b:1)" in finding
+
+
+def test_sites_that_all_write_locally_stay_healthy():
+    findings, [remark] = of_witnesses([node("a:1", local_ms=0), node("b:1", local_ms=9000)], NEWEST)
+    assert not findings and "local log of a (clients of a:1) and the local log of b" in remark
 
 
 def test_nodes_of_the_release_before_are_judged_by_their_levels():

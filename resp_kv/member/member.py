@@ -9,12 +9,10 @@ thread, file or clock: those are behind the ClusterNode's Environment, the Node'
 """
 
 from collections.abc import Callable, Mapping
-from functools import partial
 from typing import TypeVar
 
 from cluster.node import ClusterNode
 from cluster.placement.document import Document
-from cluster.quorum.levels import code_of
 from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.member.adapters import Blocking, Claims, SharedChoices, SharedCode
 from resp_kv.member.caching import Caching
@@ -35,13 +33,13 @@ from resp_kv.member.tls_ports import SharedTlsPorts
 from resp_kv.member.users.sharing import UserSharing
 from resp_kv.node.cluster_view import LiveView
 from resp_kv.node.node import Node
+from resp_kv.node.slot_map import LEVEL_DIRECTIVES, deciding_levels
 from resp_kv.routing.blocking.waiters import BlockedClients
 from resp_kv.routing.pipeline.faults import Watchdog
 from resp_kv.routing.router import Router
 from resp_kv.routing.unformed import Unformed
 
 TICK_MS = 100
-LEVEL_DIRECTIVES = "read-consistency", "write-consistency"
 
 Registered = TypeVar("Registered", bound=PeerProtocol)
 Name = TypeVar("Name")
@@ -160,17 +158,18 @@ class LocalMember:
         self.view = self.node.cluster = LiveView(self.cluster_node, self.router.shared, self.host.peers)
         self.view.tls_ports = self.tls_ports.ports
         for name in LEVEL_DIRECTIVES:
-            self.view.levels[name] = code_of(self.node.config.get(name), writing=True)
-            self.node.config.subscribe(name, partial(self.use_level, name))
+            self.node.config.subscribe(name, lambda _value: self.on_levels_changed())
+        self.view.levels = deciding_levels(self.node.config)
         self.view.refresh()
         self.router.masters_changed()
         self.node.use_router(self.router, True)
         for protocol in self.protocols:
             protocol.on_joined()
 
-    def use_level(self, directive: str, level: str) -> None:
-        self.view.levels[directive] = code_of(level, writing=True)
-        self.refresh_masters()
+    def on_levels_changed(self) -> None:
+        if self.node.cluster is not None:
+            self.view.levels = deciding_levels(self.node.config)
+            self.refresh_masters()
 
     def on_change(self, member: int, state: str) -> None:
         for protocol in self.protocols:

@@ -114,7 +114,7 @@ class LiveView(ClusterView):
         self.waiting = frozenset()         # members that are masters only where no other replica can be
         self.unannounced = frozenset()     # members that have returned, and that MOVED does not name yet
         self.tls_ports = {}                # by node id
-        self.levels = {}                   # the default levels, by directive
+        self.levels = set()                # those that decide whether the map is common
         self.log_use = None                # the member's LogUse
         self.refresh()
 
@@ -160,7 +160,7 @@ class LiveView(ClusterView):
     def refresh(self):
         """Somebody went down or came back, or there is another document: slots have other masters."""
         states = [line.state for line in self.membership.members_table()]
-        partitions, ranks = self.document.partitions, common_ranks(self.document, self.levels.values())
+        partitions, ranks = self.document.partitions, common_ranks(self.document, self.levels)
         self.has_common_map, self.ranks = ranks is not None, ranks or self.document.placement
         is_near = [self.has_common_map or member.dc == self.dc for member in self.members]
         serves = [near and state != DOWN and member not in self.waiting

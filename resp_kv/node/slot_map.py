@@ -10,15 +10,26 @@ Only the topology and the configuration decide, and no measured distance, since 
 
 from collections import Counter
 from collections.abc import Collection
+from typing import Any
 
 from cluster.placement.cluster_version import ONE_LOG_ACROSS_CENTRES
 from cluster.placement.document import Document
-from cluster.quorum.levels import is_majority, outlying
+from cluster.quorum.levels import LOCAL, code_of, is_majority, outlying
+
+DEFAULT_LEVELS = "read-consistency", "write-consistency"
+LEVEL_DIRECTIVES = *DEFAULT_LEVELS, "user-consistency"
+
+
+def deciding_levels(config: Any) -> set[int]:
+    """Return the default levels, and the LOCAL levels of users, whose clients have to stay in their site."""
+    users = config.get("user-consistency").values()
+    levels = {level for choices in users for level in (choices.read, choices.write) if level in LOCAL}
+    return levels | {code_of(config.get(name), writing=True) for name in DEFAULT_LEVELS}
 
 
 def common_ranks(document: Document, levels: Collection[int]) -> list[list[int]] | None:
     """Return the replicas of each partition in the order in which they lead, if several data centres share
-    a map at these default levels. Otherwise return None."""
+    a map at these levels. Otherwise return None."""
     dcs = [member.dc for member in document.members]
     if document.cluster_version < ONE_LOG_ACROSS_CENTRES or len(set(dcs)) == 1 or not levels:
         return None

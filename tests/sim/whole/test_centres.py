@@ -8,6 +8,7 @@ from cluster.placement.cluster_version import ONE_LOG_ACROSS_CENTRES
 from cluster.quorum.levels import LOCAL_QUORUM
 from cluster.topology.changes import replicated
 from tests.resp_kv.rig import ReplyError
+from tests.sim import serving
 from tests.sim.costs.cluster import simulated
 
 pytestmark = pytest.mark.slow
@@ -221,3 +222,23 @@ def test_zones_share_a_map_of_slots_from_the_upgrade_on_and_unless_their_levels_
         assert set(masters_at(cluster, 0)) == {0, 1, 2}
         cluster.connect(0).call("CONFIG", "SET", "read-consistency", "LOCAL_ONE")
         assert set(masters_at(cluster, 0)) == {0}
+
+
+def test_a_user_at_a_local_level_keeps_the_map_of_its_site():
+    with simulated("aaabb", 70, partitions=8) as cluster:
+        for level, masters in ("LOCAL_QUORUM", {3, 4}), ("QUORUM", {0, 1, 2}):
+            cluster.connect(4).call("CONFIG", "SET", "user-consistency", f"cache READ {level} WRITE {level}")
+            assert set(masters_at(cluster, 4)) == masters
+
+
+def test_a_site_with_a_map_of_its_own_hears_the_events_of_one_that_has_the_common_map(monkeypatch):
+    with simulated("aaabb", 70, partitions=8) as cluster:
+        writer = cluster.connect(0)
+        monkeypatch.setattr(serving, "Connection", partial(serving.Connection, on_cluster_port=True))
+        listeners = [cluster.connect(node) for node in (3, 4)]
+        for listener in listeners:
+            listener.call("CONFIG", "SET", "read-consistency", "LOCAL_ONE")
+            listener.pipeline(("CONFIG", "SET", "notify-keyspace-events", "E$"), ("PSUBSCRIBE", "*"))
+        writer.pipeline(*[("INCR", key) for key in range(10)])
+        cluster.wait_ms(SETTLE_MS)
+        assert sorted(int(event[-1]) for one in listeners for event in one.messages) == list(range(10))

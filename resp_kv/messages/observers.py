@@ -20,7 +20,7 @@ from resp_kv.messages.departures import Departures, reads_weakly
 from resp_kv.messages.events import Events, events_of
 from resp_kv.messages.key_events import KeyEvents
 from resp_kv.messages.monitors import SCRIPTS, Monitors, is_shown
-from resp_kv.messages.reports import CHANGED, FLUSHED, READ, REWRITTEN, SHOWN, Reports
+from resp_kv.messages.reports import CHANGED, FLUSHED, READ, REWRITTEN, SELECTED, SHOWN, Reports
 from resp_kv.messages.tracking import Tracking
 
 OVERWRITING = frozenset(("mset", "psetex", "setex"))
@@ -291,6 +291,8 @@ class Observers:
                 self.when_stored(self.tracking.read, owner, keys)
         elif report is not None and keys and not client.is_guest:
             report.add(READ, keys)
+            if client.db != client.home.db:
+                report.add(SELECTED, [b"%d" % client.keyspace.database, *keys])
 
     def note_change(self, client, db, key, is_visible):
         report = self.report_of(client)

@@ -6,6 +6,7 @@
     TIME        position        the nanoseconds that the job's command at this position took
     SHOWN       position        database, then a command that the script at this position has called
     READ        position        keys that this script has read; a line without keys says that reads are told
+    SELECTED    position        physical database, keys: those of the last READ, if SELECT has led to them
     CHANGED     position        physical database, key. Position -1 is a blocked client that was served
     REWRITTEN   position        the same, of a key that is stored anew although no reader can tell
     FLUSHED     position        physical database*
@@ -33,7 +34,7 @@ from resp_kv.messages.monitors import SCRIPTS
 
 CALLS, FAILED, REJECTED, ERRORS, TIME, SHOWN, READ = b"c", b"f", b"j", b"e", b"t", b"m", b"r"
 CHANGED, REWRITTEN, FLUSHED, UNDONE, STAMP, FENCE = b"w", b"x", b"a", b"u", b"s", b"b"
-PUBLISHED, SENT = b"p", b"n"
+PUBLISHED, SENT, SELECTED = b"p", b"n", b"d"
 OF_BUNDLE = frozenset((PUBLISHED, SENT))          # at the end of a report, before its fence
 CHANGES = frozenset((CHANGED, REWRITTEN, FLUSHED))
 BULK_BYTES_MAX = 8 << 20           # of the lines of one report that grow with the length of a script
@@ -125,10 +126,12 @@ class Reports:
         for line in lines:
             if line[0] == STAMP:
                 stamp = int(line[1])
-            elif line[0] == READ or line[0] in CHANGES:
+            elif line[0] in CHANGES or line[0] in (READ, SELECTED):
                 client = clients[int(line[1])] if 0 <= int(line[1]) < len(clients) else None
                 if line[0] == READ:
                     self.observers.tracking.script_has_read(client, line[2:])
+                elif line[0] == SELECTED:
+                    self.observers.registrations.note_selected(client, int(line[2]), line[3:])
                 elif self.observers.caching is not None:
                     self.observers.caching.apply(line, stamp, client)
 

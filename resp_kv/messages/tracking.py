@@ -30,10 +30,13 @@ class Tracker:
     reading         {key: whether it had no copy before} of its reads in flight, unless it writes the key next
     missed          keys that others have changed while a script of it is in flight; None if none is
     partitions      that it has read, as bits; `whole_partitions` are those where it read a whole database
+    selected        partitions that its scripts have read after a SELECT; `foreseen` are those of them that
+                    were registered before its scripts in flight left
     """
 
     __slots__ = ("redirect", "broadcast", "opt_in", "opt_out", "no_loop", "prefixes", "caching", "broken",
-                 "reads_weakly", "reading", "missed", "partitions", "whole_partitions")
+                 "reads_weakly", "reading", "missed", "partitions", "whole_partitions", "selected",
+                 "foreseen")
 
     def __init__(self, redirect=0, broadcast=False, opt_in=False, opt_out=False, no_loop=False, prefixes=()):
         self.redirect, self.broadcast, self.no_loop = redirect, broadcast, no_loop
@@ -41,6 +44,7 @@ class Tracker:
         self.caching, self.broken = None, False
         self.reads_weakly, self.reading, self.missed = False, {}, None
         self.partitions = self.whole_partitions = 0
+        self.selected = self.foreseen = 0
 
     @property
     def remembers(self):
@@ -170,6 +174,7 @@ class Tracking:
                 tracker.reading.clear()
                 if tracker.remembers and tracker.missed is None:
                     tracker.missed = set()
+                    tracker.foreseen = tracker.selected
             elif row.is_write:
                 for key in row.keys_of(args):
                     tracker.reading.pop(key, None)

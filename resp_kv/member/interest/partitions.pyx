@@ -11,11 +11,13 @@ from resp_kv.messages.monitors import SCRIPTS
 
 def partitions_read(tracker, keyspaces, commands, int count):
     """Return those that [(database, row, args), ...] may read, and note them in the Tracker. A script
-    stays within the slot of its keys, or within its whole database."""
+    stays within the slot of its keys, or within its whole database, unless it calls SELECT."""
     cdef object partitions = 0
     cdef int database
     for db, row, args in commands:
         is_script = row.name in SCRIPTS
+        if is_script:
+            partitions |= tracker.selected
         if is_script or "readonly" in row.flags:
             database, keys = keyspaces[db].database, row.keys_of(args)
             if database < WHOLE:

@@ -16,8 +16,9 @@ from functools import partial
 from typing import Any
 
 from cluster.placement.cluster_version import MESSAGES_BY_INTEREST
+from cluster.placement.databases import is_whole
 from cluster.placement.document import Document
-from cluster.placement.keys import PREFIX_BYTES
+from cluster.placement.keys import KEY_BYTES_MAX, PREFIX_BYTES, stored_key
 from cluster.timing import timers
 from resp_kv.commands.portions import UNTIL_WOKEN
 from resp_kv.member.interest.partitions import partitions_changed, partitions_read
@@ -118,6 +119,20 @@ class Registrations(PeerProtocol):
             self.was_tracked = True
             self.untold.update(self.local.others())
         self.tell()
+
+    def note_selected(self, client: Any, database: int, keys: list[bytes]) -> None:
+        """A script has read keys of another physical database, which its command did not show. They count as
+        changed at once, unless an earlier script has read there, since later ones register that first."""
+        tracker = self.tracking.trackers.get(client)
+        if tracker is None or tracker.missed is None:
+            return
+        for key in keys:
+            bit = 1 << self.roster.plan_for(stored_key(database, key[:KEY_BYTES_MAX])).partition
+            if not tracker.foreseen & bit:
+                tracker.selected |= bit
+                if is_whole(database):
+                    tracker.whole_partitions |= bit
+                self.tracking.invalidate(client, tracker, [key])
 
     def look_ahead(self) -> None:
         """Register the rest of each pipeline too, which would otherwise wait once for each partition."""

@@ -161,6 +161,22 @@ def test_each_way_to_read_registers_first_and_is_told_once(database):
             assert not cluster.machines[node].node.member.registrations.entries
 
 
+@pytest.mark.parametrize("database", [0, 1])
+def test_a_script_that_selects_another_database_leaves_no_stale_copy(database):
+    script = "EVAL", f"redis.call('SELECT', {database}) return redis.call('GET', 'k')", 1, "k"
+    with simulated("aaaaa", replication=3, partitions=16) as cluster:
+        node, other = outsiders(cluster, database)
+        client = client_at(cluster, node, TRACK, script, database=1 - database)
+        cluster.wait_ms(10)
+        assert client.messages == [K_CHANGED]
+        client.call(*script)
+        cluster.wait_ms(2 * REVIEW_MS + 200)
+        assert client.messages == [K_CHANGED]
+        cluster.connect(other, database).call("INCR", "k")
+        cluster.wait_ms(600)
+        assert client.messages == [K_CHANGED] * 2
+
+
 @pytest.mark.parametrize("canary", ["", "unregistered"])
 def test_no_write_falls_between_a_read_and_its_registration(canary):
     with CANARIES[canary](), simulated("aaaa", replication=3) as cluster:

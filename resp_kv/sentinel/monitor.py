@@ -44,6 +44,7 @@ class Replicas(NamedTuple):
     quorum: int                        # how many of the candidates a write needs
     is_refilling: bool = False         # this node is still copying the database
     demoted: Sequence[int] = ()        # the candidates that are behind or slow
+    is_outlying: bool = False          # another data centre than this node's has most of them
 
 
 class Cluster(Protocol):
@@ -230,6 +231,8 @@ class Monitor:
             found.update(member for member in report.eligible if member not in heard)
         if group.claim is None and self.clock_ms < group.began_ms + self.cluster.silence_ms:
             found.update(replicas.candidates)      # nodes start together: leave the first one time to claim
+            if replicas.is_outlying:               # those that it has yet to meet count as demoted
+                return list(replicas.candidates)
         available = [member for member in replicas.candidates if member in found]
         grace_ms = self.cluster.length_ms(timers.SENTINEL_DEMOTED)
         current = [one for one in available if not group.is_passed_over(one, self.clock_ms, grace_ms)]

@@ -31,7 +31,8 @@ class Member:
 
     def replicas(self, database):
         replicas = self.net.replicas
-        return Replicas(replicas, replicas, len(replicas) // 2 + 1, self.is_refilling, self.net.demoted)
+        return Replicas(replicas, replicas, len(replicas) // 2 + 1, self.is_refilling, self.net.demoted,
+                        self.me in self.net.outlying)
 
     def send(self, member, body):
         if member in self.net.members and frozenset((self.me, member)) not in self.net.cuts:
@@ -43,8 +44,9 @@ class Member:
 
 
 class Net:
-    def __init__(self, count=3, sentinels=None, replicas=(0, 1, 2)):
-        self.count, self.replicas, self.demoted = count, replicas, ()
+    def __init__(self, count=3, sentinels=None, replicas=(0, 1, 2), demoted=(), outlying=()):
+        self.count, self.replicas, self.demoted = count, replicas, demoted
+        self.outlying = outlying
         self.sentinels = range(count) if sentinels is None else sentinels
         self.members, self.frozen, self.cuts, self.now_ms, self.sent = {}, set(), set(), 0, 0
         for number in reversed(range(count)):
@@ -101,6 +103,14 @@ def test_all_name_the_first_replica_although_it_started_last():
     net = Net(5, replicas=(0, 3, 1))
     assert net.answers() == [0] * 5
     assert net.group(4).claim == Claim(1, 0)
+
+
+@pytest.mark.parametrize("still_demoted, master", [((), 0), ((0, 1), 2)])
+def test_a_standby_waits_for_the_active_site_when_all_start(still_demoted, master):
+    net = Net(demoted=(0, 1), outlying=(2,))
+    net.demoted = still_demoted
+    net.run(FAILOVER_MS)
+    assert net.answers() == [master] * 3
 
 
 def test_a_busy_master_stays_the_master_and_keeps_its_quorum():

@@ -11,6 +11,14 @@ Name = tuple[int, int, int]    # of a relayed frame: its sender, the sender's ac
 EARLY_BYTES_MAX, EARLY_MS_MAX = 64 << 20, 5000
 DONE_MAX = 4096
 
+early_bytes_max = EARLY_BYTES_MAX
+
+
+def limit_memory(bytes_max: int) -> None:
+    """Set how many bytes may wait for their placeholders in this process."""
+    global early_bytes_max
+    early_bytes_max = bytes_max
+
 
 class Arrivals:
     def __init__(self) -> None:
@@ -19,7 +27,7 @@ class Arrivals:
         self.done: OrderedDict[Name, None] = OrderedDict()
 
     def keep(self, name: Name, frame: bytes, now_ms: int) -> None:
-        if name not in self.done and name not in self.early and self.size + len(frame) <= EARLY_BYTES_MAX:
+        if name not in self.done and name not in self.early and self.size + len(frame) <= early_bytes_max:
             self.early[name] = frame, now_ms
             self.size += len(frame)
 

@@ -25,6 +25,14 @@ FRAME_BYTES_MIN = 1000         # a shorter frame saves too little, since a place
 KEPT_BYTES_MAX = 32 << 20      # for one replica; further frames go there directly
 KEPT_MS_MAX, EXPIRE_MS = 60_000, 1000
 
+kept_bytes_max = KEPT_BYTES_MAX
+
+
+def limit_memory(bytes_max: int) -> None:
+    """Set how many bytes this process keeps for one replica."""
+    global kept_bytes_max
+    kept_bytes_max = bytes_max
+
 
 @dataclass(slots=True)
 class Kept:
@@ -85,7 +93,7 @@ class Sender:
         """Return whether a member reads its connections. Frames for another would pile up at the relay."""
         roster = self.roster
         return (roster.is_alive(member) and not roster.is_silent(member) and not roster.is_busy(member)
-                and self.unconfirmed[member].size + size <= KEPT_BYTES_MAX)
+                and self.unconfirmed[member].size + size <= kept_bytes_max)
 
     def step(self, status: int, number: int, key: bytes = b"", body: bytes = b"", **fields: int) -> bytes:
         frame: bytes = frame_of(RELAYED, key, body, status=status, request=number, actor=self.roster.actor,

@@ -31,6 +31,14 @@ from cluster.versions.fields import Malformed
 
 KEPT_BYTES_MAX = 64 << 20      # beside the newest entry
 
+kept_bytes_max = KEPT_BYTES_MAX
+
+
+def limit_memory(bytes_max):
+    """Set how many bytes of entries this process keeps."""
+    global kept_bytes_max
+    kept_bytes_max = bytes_max
+
 
 @cython.final
 cdef class Kept:
@@ -50,7 +58,7 @@ cdef class KeptEntries:
         cdef Version version
         if name in self.entries:
             return 0
-        while self.entries and self.size > <Py_ssize_t>KEPT_BYTES_MAX:
+        while self.entries and self.size > <Py_ssize_t>kept_bytes_max:
             self.take(next(iter(self.entries)))
         for version in versions:
             kept.size += len(version.key) + len(version.value) + VERSION_BYTES

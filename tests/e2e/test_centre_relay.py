@@ -30,6 +30,11 @@ def test_writes_cross_once_and_outlast_their_relay(tmp_path, tmp_path_factory):
         write(10_000)
         return next((node for node in FAR if stat(clients[node], "passed_on") == before[node] + 2), None)
 
+    def is_relayed(size):
+        sent = stat(clients[0], "sent")
+        write(size)
+        return stat(clients[0], "sent") > sent
+
     tls = tls_options(make_certificates(tmp_path_factory.mktemp("certificates")))
     random, written = Random(1), {}
     with Cluster(tmp_path, *OPTIONS, *tls, nodes=4, dcs="abbb") as cluster:
@@ -40,9 +45,10 @@ def test_writes_cross_once_and_outlast_their_relay(tmp_path, tmp_path_factory):
         write(*[10_000, 10] * 20)
         cluster.kill(relay)
         assert stat(clients[0], "failures")
-        sent = stat(clients[0], "sent")
-        eventually(lambda: write(10_000) or stat(clients[0], "sent") > sent)
+        eventually(lambda: is_relayed(10_000))
         for node in set(FAR) - {relay}:
             clients[node].execute_command("KV.CONSISTENCY", "READ", "LOCAL_ONE")
             assert [key for key, value in written.items() if clients[node].get(key) != value] == []
         eventually(lambda: stat(clients[0], "bytes") == 0)
+        clients[0].config_set("maxmemory", "160mb")
+        eventually(lambda: is_relayed(10_000) and not is_relayed(6_000_000))

@@ -18,7 +18,9 @@ from typing import Any
 
 from cluster.atomic import write_limit
 from cluster.atomic.execution import expect_long_values
+from cluster.centre_relay import arrivals, sender
 from cluster.collections import deadline_index
+from cluster.commits import chosen_entries
 from engine.tables.large_buffers import limit_large_buffers
 from resp_kv.config.budgets import (
     BLOCK_CACHE,
@@ -59,7 +61,10 @@ BUFFERS = ((limit_backlog, Cap(16 * MIB, 128, MIB)), (limit_window, Cap(32 * MIB
            (limit_unsent_replies, Cap(32 * MIB, 256, MIB)), (limit_cold_replies, Cap(16 * MIB, 256, MIB)),
            (limit_buffers, Cap(UNBOUNDED, 12, 4 * MIB)), (limit_large_commands, Cap(UNBOUNDED, 32, 2 * MIB)),
            (limit_large_buffers, Cap(UNBOUNDED, 14, 18 * MIB)),
-           (deadline_index.limit_memory, Cap(deadline_index.BYTES_MAX, 16, 4 * MIB)))
+           (deadline_index.limit_memory, Cap(deadline_index.BYTES_MAX, 16, 4 * MIB)),
+           (sender.limit_memory, Cap(sender.KEPT_BYTES_MAX, 32, 4 * MIB)),
+           (arrivals.limit_memory, Cap(arrivals.EARLY_BYTES_MAX, 16, 8 * MIB)),
+           (chosen_entries.limit_memory, Cap(chosen_entries.KEPT_BYTES_MAX, 16, 8 * MIB)))
 
 
 class Governor:

@@ -67,7 +67,7 @@ def test_a_follower_that_is_never_told_forgets_the_entry_and_gets_a_hint(nodes):
 
 @pytest.mark.parametrize("bytes_max, bodies", [(1 << 20, 0), (len(TEXT), 8)])
 def test_patches_build_on_kept_entries_and_the_oldest_make_room(nodes, monkeypatch, bytes_max, bodies):
-    monkeypatch.setattr(chosen_entries, "KEPT_BYTES_MAX", bytes_max)
+    monkeypatch.setattr(chosen_entries, "kept_bytes_max", bytes_max)
     nodes.lose_frames(lambda frame: frame.kind == "d")
     pending = [nodes.begin(0, f"APPEND key {letter}") for letter in "abc"]
     release(nodes)

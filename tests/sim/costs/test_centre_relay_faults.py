@@ -157,8 +157,8 @@ def delay_placeholders(cluster):
 
 
 @pytest.mark.parametrize("module, limit, fault, node, values_max", [
-    (sender, "KEPT_BYTES_MAX", freeze, SENDER, 6), (receiver, "HELD_BYTES_MAX", freeze, 2, 4),
-    (arrivals, "EARLY_BYTES_MAX", delay_placeholders, 2, 3)])
+    (sender, "kept_bytes_max", freeze, SENDER, 6), (receiver, "HELD_BYTES_MAX", freeze, 2, 4),
+    (arrivals, "early_bytes_max", delay_placeholders, 2, 3)])
 def test_memory_is_bounded(monkeypatch, module, limit, fault, node, values_max):
     monkeypatch.setattr(module, limit, 3 * len(VALUE))
     with writing("ONE") as (cluster, client):

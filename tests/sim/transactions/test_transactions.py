@@ -60,7 +60,7 @@ def test_a_canary_is_caught(search, canary, layout, ambushes, changes):
 
 @pytest.mark.slow
 def test_a_follower_that_counts_without_the_body_is_caught(search, monkeypatch):
-    monkeypatch.setattr(chosen_entries, "KEPT_BYTES_MAX", 0)         # each entry displaces the one before
+    monkeypatch.setattr(chosen_entries, "kept_bytes_max", 0)         # each entry displaces the one before
     search.catch_alone(lambda seed: staged(seed, "five", twice("isolate"), delay_ms=10), "lost-body")
 
 

@@ -1,0 +1,3 @@
+KEPT_BYTES_MAX: int
+
+def limit_memory(bytes_max: int) -> None: ...

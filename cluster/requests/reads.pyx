@@ -474,6 +474,7 @@ cdef class Reads(Course):
             if not (tally.acks & request.hedged and tally.open or request.state == UNDER_LEASE):
                 self.requests.learn_usual(request)
             if request.stale:
+                look_here_again(self, request)
                 self.repair(request)
             if request.state == ASKING and has_it_here(request):
                 self.leases.mark(request.plan, request.key, tally.acks & ~request.stood_in, request.beat)
@@ -583,6 +584,27 @@ cdef class Reads(Course):
         except (StoreError, DamagedState):
             return False       # the next read, or anti-entropy, comes by again
         return answer == TAKEN
+
+
+cdef int look_here_again(Reads reads, Read request) except -1:
+    """Take what this node's replica has got during a read across data centres, if that replaces the plain
+    version which another has shown. This replica may have turned that write down, which then gets a new
+    stamp (overtaking.pyx), and would be shown twice."""
+    cdef Plan plan = request.plan
+    cdef Row row
+    if plan.mine < 0 or not request.stale >> plan.mine & 1 or not request.equal & ~plan.near:
+        return 0
+    if request.flags & SOLE or request.actor & 1:
+        return 0
+    try:
+        if reads.replica.read(request.key, <uint32_t>len(request.key), &row) != FOUND:
+            return 0
+    except StoreError:
+        return 0
+    if reads.clock.believes(newest_in(&row)):
+        request.stale &= ~(<uint32_t>1 << plan.mine)
+        reads.merge_answer(request, plan.mine, True, &row)
+    return 0
 
 
 cdef inline bint has_it_here(Read request) noexcept:

@@ -70,6 +70,19 @@ def test_a_set_that_is_superseded_after_a_read_keeps_its_stamp():
     ScriptedWorld(superseded_without_a_lease).run()
 
 
+def test_a_distant_read_does_not_show_a_set_that_its_own_replica_has_turned_down():
+    def script(world):
+        read = world.begin("GET", 1, "ALL")
+        world.wait_ms(10)
+        far = world.begin("SET", 2)
+        world.wait_ms(10)
+        near = world.ask("SET", 0)
+        assert world.finish(read).shown == near.value
+        assert world.finish(far).stamps.restamps
+
+    ScriptedWorld(script, dcs=tuple("aaba"), distance_ms=50).run()
+
+
 @pytest.mark.slow
 def test_a_sweep_prints_the_counts(capsys):
     assert not list(run_many(1, 1, "hedged", 1))

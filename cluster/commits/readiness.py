@@ -15,6 +15,7 @@ from typing import Any
 
 from cluster.commits.votes import Role
 from cluster.errors import StoreError
+from cluster.leases.lengths import SPARE_MS
 from cluster.quorum.levels import QUORUM
 
 RECENT_MS = 60_000             # within which commands have to wait in two logs
@@ -55,9 +56,11 @@ class Readiness:
                 leader.election.wait(ExpectedCommand(leader, due_ms))
 
     def is_distant_leader(self, plan: Any) -> bool:
-        """Return whether this node should lead a partition that does not move, and its majority is far."""
+        """Return whether this node should lead a partition that does not move, and its majority is far.
+        Within one data centre, a round trip of some milliseconds only shows that the nodes are loaded."""
+        near_ms = SPARE_MS if plan.near == plan.everywhere else 0
         return bool(plan.count == plan.readable and self.roster.preferred(plan, QUORUM) == self.roster.me
-                    and self.roster.distance_at(plan, QUORUM))
+                    and self.roster.distance_at(plan, QUORUM) > near_ms)
 
 
 class ExpectedCommand:

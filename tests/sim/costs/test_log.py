@@ -123,3 +123,13 @@ def test_only_a_wide_load_at_a_distance_elects_ahead(dcs, key_count, are_all_led
         cluster.wait_ms(2000)
         elections = sum(machine.node.whole.logs.elections for machine in cluster.machines)
         assert elections == 64 if are_all_led else elections <= key_count
+
+
+def test_neighbours_that_answer_late_elect_nothing_ahead():
+    with simulated("aaa", partitions=64, delay_ms=8) as cluster:
+        assert all(machine.node.timers.farthest_ms for machine in cluster.machines)
+        client = cluster.connect(0)
+        for key in range(8):
+            client.call("INCR", key)
+        cluster.wait_ms(1000)
+        assert sum(machine.node.whole.logs.elections for machine in cluster.machines) <= 8

@@ -152,6 +152,7 @@ UNDO_TURN = Timer(1000, 4)             # a replica leaves an undo to each one be
 # -- messages ---------------------------------------------------------------------------------
 
 LISTENING_AGAIN = Timer(50, 1)         # before a member that has not answered is told again who listens
+NEWS = Timer(50, 0.25)                 # by which news of a subscription may take longer than on the best way
 UNREAD_NEWS = Timer(500, 2)            # for a node that has stalled to hear of the subscriptions of that time
 JOB_FENCE = Timer(1000, 1)             # for a job's messages, before its reply is given without them
 BUNDLE = Timer(200, 0.5)               # for a leader's bundle; less than its lease, so the next one is later

@@ -9,6 +9,9 @@ message goes to a member at most once, and before all that are published afterwa
 The two nodes compare their clocks for this, and err by SKEW_MS towards sending. That is half the time that a
 confirmation waits, so without a fault no subscriber gets a message from before its subscription.
 
+Some clients await no confirmation. So if the news is held up, as by a lost packet, this node sends what it
+has published since the news was due. It tells that moment by its estimate of the other node's clock.
+
 A member is served *by kind*, and gets all messages if it has any subscriber, until both have cluster version
 4. All members are for a moment after this node has stalled, when their news may lie unread in its sockets.
 
@@ -53,7 +56,12 @@ class Outbox(Sender, PeerProtocol):
 
     def note_changes(self, member: int, began_ms: dict[Topic, int], patience_ms: int) -> None:
         """A member has new subscriptions, whose confirmations wait for this node for so long."""
-        self.note_late(member, began_ms, patience_ms, 0)
+        if began_ms:
+            now_ms = self.local.coordinator.clock.now_ms
+            ahead_ms = self.local.cluster_node.timekeeper.ahead_ms(member, now_ms, self.env.monotonic_ms)
+            if now_ms + ahead_ms - min(began_ms.values()) > self.env.timers.of(timers.NEWS, member):
+                patience_ms = min(patience_ms, SKEW_MS - ahead_ms + 1)     # one more for rounding
+            self.note_late(member, began_ms, patience_ms, 0)
         self.settled[member] = self.number
 
     def note_listed(self, member: int, began_ms: dict[Topic, int], *, is_last: bool) -> None:

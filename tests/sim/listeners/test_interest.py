@@ -92,6 +92,23 @@ def test_a_node_that_freezes_while_it_is_cut_off_keeps_the_order_of_a_channel():
         assert texts(client) == [b"1", b"2"]
 
 
+@pytest.mark.parametrize("ahead_ms", [-150, 0, 150])
+def test_a_stalled_connection_loses_no_message_of_a_client_that_awaits_no_confirmation(ahead_ms):
+    with simulated("aaa", break_ms=(60_000, 60_000)) as cluster:
+        cluster.machines[0].offset_ms += ahead_ms
+        cluster.wait_ms(8000)
+        client, publisher = client_at(cluster, 0, ("SUBSCRIBE", "old")), cluster.connect(1)
+        cluster.network.block([(0, 1)], 1)
+        publisher.call("PUBLISH", "result", "before")
+        client.ask([("SUBSCRIBE", "result")], None)
+        cluster.wait_ms(5)
+        publisher.call("PUBLISH", "result", "after")
+        cluster.wait_ms(200)
+        cluster.network.block([(0, 1)], -1)
+        cluster.wait_ms(100)
+        assert texts(client) == [b"after"]
+
+
 def test_a_restarted_node_publishes_and_subscribes_before_it_has_met_the_others():
     with simulated("abc", 300) as cluster:
         old = client_at(cluster, 0, ("SUBSCRIBE", "c"))

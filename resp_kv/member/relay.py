@@ -166,14 +166,14 @@ class Relay(PeerProtocol):
 
     def publish(self, channel, message, kind=PLAIN_KIND):
         """For the clients of other nodes, or for all nodes that ask for its kind. Raises CommandError."""
-        if len(channel) + len(message) > MESSAGE_BYTES_MAX:
+        if (size := len(channel) + len(message)) > MESSAGE_BYTES_MAX:
             raise CommandError(f"ERR a message has at most {MESSAGE_BYTES_MAX >> 20} MB in a cluster")
         if not kind & (PLAIN_KIND | SHARD_KIND):
             for member in [member for member, kinds in self.listening.items() if kinds & kind]:
                 self.send_one(member, kind, channel, message)
         elif self.channels.held is None:         # or else the channels hold it for all nodes
             topic = PLAIN if kind == PLAIN_KIND else SHARD, channel
-            self.outbox.send((topic,), kind, channel, message, len(channel) + len(message))
+            self.outbox.send((topic,), kind, channel, message, size)
 
     def send_one(self, member, kind, channel, message):
         return self.send(member, frame_of("B", channel, message, flags=kind))

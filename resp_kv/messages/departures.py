@@ -6,7 +6,7 @@ this node listens. What the command has done comes back in its job's report (rep
 
 from typing import Any
 
-from cluster.quorum.levels import LOCAL_QUORUM, is_majority
+from cluster.quorum.levels import LOCAL_QUORUM, QUORUM, is_majority
 from resp_kv.messages.monitors import SCRIPTS
 
 DIGITS_MAX = 9                         # of the number of a database
@@ -53,10 +53,10 @@ class Departures:
 
     def sent(self, client: Any, shown: Shown, has_left: bool) -> None:
         """A command that has not left is shown when it runs here, or when it is tried again."""
-        if has_left:
-            self.monitors.show_sent(client, shown)
-        else:
+        if not has_left:
             self.monitors.unshown.pop(client, None)
+        elif shown:
+            self.monitors.show_sent(client, shown)
 
     def with_databases(self, db: int, commands: list[tuple[Any, list[bytes]]]) -> Shown:
         shown = []
@@ -70,7 +70,7 @@ class Departures:
 def reads_weakly(client: Any) -> bool:
     """Return whether a client's reads may miss a write that a majority has acknowledged."""
     pipeline = client.pipeline
-    if pipeline is None:
+    if pipeline is None or (pipeline.read_level == QUORUM and not client.readonly):
         return False
     plans = pipeline.coordinator.roster.plans
     return bool(client.readonly or not plans or not (

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from cluster.bus.wire import BadFrame
+from cluster.bus.wire import BadFrame, frame_of
 from cluster.placement.cluster_version import MESSAGES_BY_INTEREST
 from cluster.placement.document import Document
 from resp_kv.errors import ProtocolError
@@ -81,14 +81,21 @@ class SharedCounts(PeerProtocol):
         if not self.changed:
             return
         changed, self.changed = self.changed, {}
-        bodies = [self.encoded(batch) for batch in batches(changed)]
+        bodies = [self.encoded(changed)] if len(changed) == 1 else list(map(self.encoded, batches(changed)))
+        frames: list[bytes] = []
+        last_ms = -1
         for member in list(self.local.outgoing):
             if member in self.listings:
                 self.listings[member].untold.update(changed)
                 continue
-            key = b"%d" % self.local.calls.patience_ms(member) if self.has_times else b""
-            if not all(self.send(member, key, body) for body in bodies):
-                self.begin_listing(member)
+            if (patience_ms := self.local.calls.patience_ms(member)) != last_ms:
+                last_ms = patience_ms
+                key = b"%d" % patience_ms if self.has_times else b""
+                frames = [self.frame_for(key, body) for body in bodies]
+            for frame in frames:
+                if not self.local.relay.send(member, frame):
+                    self.begin_listing(member)
+                    break
 
     def begin_listing(self, member: int) -> None:
         self.listings[member] = Listing(dict.fromkeys(self.began_ms))
@@ -97,7 +104,8 @@ class SharedCounts(PeerProtocol):
     def continue_listing(self, member: int) -> None:
         listing = self.listings[member]
         for batch in batches(list(listing.untold)):
-            if not self.send(member, self.key_of(listing, len(batch)), self.encoded(batch)):
+            frame = self.frame_for(self.key_of(listing, len(batch)), self.encoded(batch))
+            if not self.local.relay.send(member, frame):
                 return
             listing.has_begun = True
             for topic in batch:
@@ -111,14 +119,14 @@ class SharedCounts(PeerProtocol):
             return LAST if listing.has_begun else ALL
         return MORE if listing.has_begun else FIRST
 
-    def encoded(self, topics: list[Topic]) -> bytes:
+    def encoded(self, topics: Iterable[Topic]) -> bytes:
         lines = [[LETTERS[kind], name, b"%d" % self.channels.count_here(kind, name),
                   b"%d" % self.began_ms.get((kind, name), 0)] for kind, name in topics]
         return bytes(encoded_commands(lines if self.has_times else [line[:-1] for line in lines]))
 
-    def send(self, member: int, key: bytes, body: bytes) -> bool:
-        kind = INTEREST_KIND if self.has_times else COUNT_KIND
-        return bool(self.local.relay.send_one(member, kind, key, body))
+    def frame_for(self, key: bytes, body: bytes) -> bytes:
+        frame: bytes = frame_of("B", key, body, flags=INTEREST_KIND if self.has_times else COUNT_KIND)
+        return frame
 
     def tick(self) -> None:
         self.changes = 0

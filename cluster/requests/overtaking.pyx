@@ -14,6 +14,10 @@ same, with the weaker promise of docs/decisions/0041-failover.md. One that a com
 *delegated* to the node of the commands: a counter that is written all the time would overtake the stamps of
 any other node.
 
+Each data centre has its own coordinator, so the writes of a busy key overtake each other in every round that
+crosses to another. Such a write is therefore stamped again only when enough replicas for its level have said
+what they have, in its round or in a read. That stamp is final, since whatever is newer has come beside it.
+
 docs/decisions/0061-plain-writes.md says why a write is not simply stamped once.
 """
 
@@ -21,6 +25,8 @@ from functools import partial
 
 from cluster.bus.results cimport NO_QUORUM, OVERTAKEN
 from cluster.bus.roster cimport Roster, is_logged_level
+from cluster.errors import StoreError
+from cluster.quorum.tally cimport Tally
 from cluster.requests.logged_writes cimport NEVER_YIELDS, LoggedWrites
 from cluster.requests.successors cimport end_with_successor
 from cluster.requests.takeover cimport HedgedWrites
@@ -30,11 +36,13 @@ from cluster.requests.write cimport (
     REFUSED_BY_LOG, SENDERS_STAMP, STORING, UNSENT, Arbiter, Conflict, Write, is_plain, is_stamped_elsewhere,
     may_restamp, restampable, yields)
 from cluster.requests.writes cimport Writes
+from cluster.storage.store cimport FOUND
 from cluster.versions.hlc cimport LOGICAL_BITS, Clock
-from libc.stdint cimport uint64_t
+from cluster.versions.row cimport LOG_ACTOR, Row
+from libc.stdint cimport uint32_t, uint64_t
 
 from cluster.branches import reached
-from cluster.quorum import outcome
+from cluster.quorum import levels, outcome
 
 cdef enum Step:
     KEEP_STAMP                 # the caller goes on with it
@@ -45,8 +53,10 @@ cdef enum Step:
     ASK_LOG
     TAKE_OVER
     AWAIT_PROBE
+    AWAIT_ANSWERS              # of its round, each of which brings it here again
     STAMP                      # and the caller goes on; this and all below stamp it again
     STAMP_AND_STORE
+    STAMP_FINALLY              # and store
     STAMP_AND_BEGIN
     STAMP_AND_FORWARD
     STAMP_AND_PROBE
@@ -120,8 +130,18 @@ cdef class Overtaking(Arbiter):
         if write.successor is not None:
             return END_WITH_SUCCESSOR
         if may_restamp(write) and restampable(write):
-            return ASK_LOG if self.is_in_doubt(write) else STAMP_AND_STORE
+            if self.is_in_doubt(write):
+                return ASK_LOG
+            return self.after_far_round(write) if self.competes_across_centres(write) else STAMP_AND_STORE
         return TELL_SENDER if is_stamped_elsewhere(write) else KEEP_STAMP
+
+    cdef Step after_far_round(self, Write write) except *:
+        """This node's clock has followed each answer, so a new stamp passes all that those replicas had."""
+        cdef Tally tally = write.tally
+        cdef uint32_t heard = tally.acks | tally.older
+        if not tally.need.possible(heard, tally.open) or self.may_meet_unlogged(write):
+            return STAMP_AND_STORE
+        return STAMP_FINALLY if tally.need.met(heard) else AWAIT_ANSWERS
 
     cdef Step after_command(self, Write write) except *:
         """One that was stored may only seem missed (`has_missed`), so it goes by its receipt in the log."""
@@ -162,7 +182,9 @@ cdef class Overtaking(Arbiter):
             return FAIL
         if not self.clock.believes(newest_hlc):
             return TAKE_OVER
-        return ASK_LOG if may_be_stored and self.logged.decides(write) else STAMP_AND_FORWARD
+        if may_be_stored and self.logged.decides(write):
+            return ASK_LOG
+        return STAMP_AND_PROBE if may_be_stored and self.competes_across_centres(write) else STAMP_AND_FORWARD
 
     cdef int delegate_for(self, Write write, int coordinator) except -2:
         """Return the node of the commands. That is the write's `coordinator`, or whoever would be if it is
@@ -173,6 +195,23 @@ cdef class Overtaking(Arbiter):
                 roster.is_responsive(leader) and not self.logged.accepts(write)):
             return leader
         return coordinator if coordinator >= 0 else roster.quickest(write.plan, write.level)
+
+    cdef bint competes_across_centres(self, Write write) except -1:
+        """Return whether a write needs a majority across data centres, and no log puts it in order."""
+        if write.changes is not None or (write.level == levels.QUORUM and self.writes.leases.wanted):
+            return False
+        return not write.tally.need.met(write.plan.near) and is_logged_level(write.plan, write.level)
+
+    cdef bint may_meet_unlogged(self, Write write) except -1:
+        """Return whether a command outside the log over all replicas may have written the key last, as far
+        as this node's replica tells. The next such command could hide a write with a final stamp."""
+        cdef Row row
+        try:
+            if self.writes.replica.read(write.key, len(write.key), &row) != FOUND:
+                return True
+        except StoreError:
+            return True
+        return row.actor & 1 and not row.actor & LOG_ACTOR
 
     cdef bint may_pass(self, Write write, uint64_t newest_hlc) except -1:
         return write.successor is None and self.clock.believes(newest_hlc)
@@ -201,6 +240,10 @@ cdef class Overtaking(Arbiter):
         elif step == AWAIT_PROBE:
             self.forwarded.probe(write, True)
         elif step == STAMP_AND_STORE:
+            self.writes.send_round(write)
+        elif step == STAMP_FINALLY:
+            reached("a write gets its final stamp after a far round")
+            write.expose(FINAL)
             self.writes.send_round(write)
         elif step == STAMP_AND_BEGIN:
             self.writes.requests.begin_again(write)

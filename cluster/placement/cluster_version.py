@@ -45,4 +45,4 @@ REPEATED_EXPIRY_VOTES = 4
 LONG_LEASES = 4
 COMPACT_RENEWALS = 4
 MESSAGES_BY_INTEREST = 4
-ONE_LOG_ACROSS_CENTRES = 4     # also the ranks and the map of slots that go with it
+ONE_LOG_ACROSS_CENTRES = 4     # also the ranks of leaders that go with it

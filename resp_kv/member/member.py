@@ -33,7 +33,6 @@ from resp_kv.member.tls_ports import SharedTlsPorts
 from resp_kv.member.users.sharing import UserSharing
 from resp_kv.node.cluster_view import LiveView
 from resp_kv.node.node import Node
-from resp_kv.node.slot_map import LEVEL_DIRECTIVES, deciding_levels
 from resp_kv.routing.blocking.waiters import BlockedClients
 from resp_kv.routing.pipeline.faults import Watchdog
 from resp_kv.routing.router import Router
@@ -157,19 +156,10 @@ class LocalMember:
     def join(self) -> None:
         self.view = self.node.cluster = LiveView(self.cluster_node, self.router.shared, self.host.peers)
         self.view.tls_ports = self.tls_ports.ports
-        for name in LEVEL_DIRECTIVES:
-            self.node.config.subscribe(name, lambda _value: self.on_levels_changed())
-        self.view.levels = deciding_levels(self.node.config)
-        self.view.refresh()
         self.router.masters_changed()
         self.node.use_router(self.router, True)
         for protocol in self.protocols:
             protocol.on_joined()
-
-    def on_levels_changed(self) -> None:
-        if self.node.cluster is not None:
-            self.view.levels = deciding_levels(self.node.config)
-            self.refresh_masters()
 
     def on_change(self, member: int, state: str) -> None:
         for protocol in self.protocols:

@@ -63,14 +63,10 @@ class KeyEvents:
         slot, master = HEADER.unpack_from(body) if len(body) >= HEADER.size else (SLOTS, 0)
         if slot >= SLOTS:
             raise ValueError("a damaged event of a key")
-        view = self.node.cluster
-        if view is None:
+        if self.node.cluster is None:
             self.channels.publish(channel, body[HEADER.size:])
-            return
-        me = view.membership.index
-        if master != me and master < len(view.members) and not view.share_a_map(master, me):
-            master = view.event_master(slot, me)       # the sender's levels may give it the common map
-        self.deliver(channel, body[HEADER.size:], slot, master)
+        else:
+            self.deliver(channel, body[HEADER.size:], slot, master)
 
     def deliver(self, channel: bytes, message: bytes, slot: int, master: int) -> None:
         view, elsewhere = self.node.cluster, self.channels.elsewhere

@@ -5,9 +5,9 @@ the first replica of, and of no replicas. All nodes of a data centre must tell t
 what the cluster has agreed on (a member that is *down*), not by what one node sees at the moment.
 A member that returns gets its slots back a little later (member/returns.py).
 
-Several data centres share one map, or each has its own (slot_map.py). Then it is told of its own nodes alone,
-and another one is the master only of what it has no replica of. What SCAN and DBSIZE show a cluster client
-follows, so that the nodes of one map show every key once.
+Each data centre is told of its own nodes alone, as masters of all slots: else half of what clients send would
+cross to the other side and back. Only of what it has no replica another one is the master. What SCAN and
+DBSIZE show a cluster client follows, so that the nodes of one data centre show every key once.
 """
 
 from typing import NamedTuple
@@ -17,7 +17,6 @@ from cluster.placement.databases import is_whole
 from cluster.placement.keys import SLOTS
 from cluster.topology.relocation import misplacement
 from resp_kv.config.kinds import Copies
-from resp_kv.node.slot_map import common_ranks
 
 UP, SUSPECT, UNREACHABLE, DOWN = "up", "suspect", "unreachable", "down"
 GONE = "gone"                      # it is no member any more
@@ -46,7 +45,6 @@ class ClusterView:
     """A node that is on its own, or still waits for the others."""
 
     ready = False
-    has_common_map = False             # with other data centres
 
     @property
     def version(self):
@@ -114,7 +112,6 @@ class LiveView(ClusterView):
         self.waiting = frozenset()         # members that are masters only where no other replica can be
         self.unannounced = frozenset()     # members that have returned, and that MOVED does not name yet
         self.tls_ports = {}                # by node id
-        self.levels = set()                # those that decide whether the map is common
         self.log_use = None                # the member's LogUse
         self.refresh()
 
@@ -160,14 +157,12 @@ class LiveView(ClusterView):
     def refresh(self):
         """Somebody went down or came back, or there is another document: slots have other masters."""
         states = [line.state for line in self.membership.members_table()]
-        partitions, ranks = self.document.partitions, common_ranks(self.document, self.levels)
-        self.has_common_map, self.ranks = ranks is not None, ranks or self.document.placement
-        is_near = [self.has_common_map or member.dc == self.dc for member in self.members]
+        partitions, is_near = self.document.partitions, [member.dc == self.dc for member in self.members]
         serves = [near and state != DOWN and member not in self.waiting
                   for member, (near, state) in enumerate(zip(is_near, states))]
         self.masters = [replicas[0] if serves[replicas[0]]
                         else master(replicas, states, is_near, self.waiting)
-                        for replicas in self.ranks]
+                        for replicas in self.document.placement]
         self.ranges, width = [[] for _ in self.members], SLOTS // partitions
         for partition, member in enumerate(self.masters):
             if member is None:
@@ -236,15 +231,11 @@ class LiveView(ClusterView):
     def event_master(self, slot, member, besides=None):
         """Return the node that tells cluster clients in a member's data centre of a slot's events. That is
         the master, or the next one while this node has no connection to it. `besides` is left out."""
-        roster, replicas = self.coordinator.roster, self.ranks[self.partition_of(slot)]
+        roster, replicas = self.coordinator.roster, self.document.placement[self.partition_of(slot)]
         up = [one for one in replicas if one != besides and one not in self.down and roster.is_alive(one)]
         if self.waiting:
             up.sort(key=self.waiting.__contains__)
-        return next((one for one in up if self.share_a_map(one, member)), up[0] if up else member)
-
-    def share_a_map(self, one, other):
-        """Return whether two members name the same masters."""
-        return self.has_common_map or self.members[one].dc == self.members[other].dc
+        return next((one for one in up if roster.dcs[one] == roster.dcs[member]), up[0] if up else member)
 
 
 def master(replicas, states, is_near, waiting):

@@ -84,12 +84,11 @@ class Member(NamedTuple):
 
 
 def members(client):
-    """The nodes that clients are told of: those that share its map of slots, and whoever else is master of
+    """The nodes that clients are told of: those of this data centre, and whoever else is master of
     something."""
-    lines, view = all_lines(client.node), client.node.cluster
-    is_common = view is not None and view.has_common_map
+    lines = all_lines(client.node)
     here = next(line.dc for line in lines if line.is_myself)
-    return [member_of(client, line) for line in lines if is_common or line.dc == here or line.ranges]
+    return [member_of(client, line) for line in lines if line.dc == here or line.ranges]
 
 
 def all_lines(node):

@@ -43,7 +43,6 @@ class SharedLevels(PeerProtocol):
         levels = levels_with(own, self.shared.user_set.live)
         if levels != own:
             self.node.config.adopt(DIRECTIVE, levels)
-            self.local.on_levels_changed()
             for client in self.node.clients.values():
                 self.node.renew_consistency(client)
 

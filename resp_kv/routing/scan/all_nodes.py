@@ -190,8 +190,8 @@ class ClusterScans:
                 self.coordinator.env.call_later(WATCH_MS, watch)
 
         roster, origin = self.roster, origin_of(client)
-        others = [member for member in range(len(roster.members)) if member != roster.me
-                  and self.node.cluster.share_a_map(member, roster.me) and roster.is_responsive(member)]
+        others = [member for member, dc in enumerate(roster.dcs)
+                  if member != roster.me and dc == roster.dcs[roster.me] and roster.is_responsive(member)]
         answers = ScatterGather(1 + len(others), lambda replies, _: then(replies))
         awaited = {member: answers.slot(number) for number, member in enumerate(others)}
         for member in others:

@@ -10,7 +10,7 @@ Then that master retires, or is killed, frozen or cut off, for so long that it i
 
     the other Sentinels agree on another master within FAILOVER_MS
     when it is back, no node names it in a MOVED for a while, and it knows that itself
-    in the end each partition's master is its first replica at every node, and claims it
+    in the end each partition's master is its first replica, in the node's data centre if any, and claims it
 
 The canaries:
 
@@ -85,7 +85,8 @@ class SentinelNode(ServingNode):
 
     def has_the_first_map(self):
         view, claims = self.front.cluster, self.router.redirects.masters.claims
-        firsts = [replicas[0] for replicas in view.ranks]
+        firsts = [min(replicas, key=lambda member: view.members[member].dc != view.dc)
+                  for replicas in view.document.placement]
         return view.masters == firsts and not view.unannounced and all(
             first == self.number or claims.get(first, 0) >> partition & 1
             for partition, first in enumerate(firsts))

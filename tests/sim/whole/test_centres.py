@@ -8,7 +8,6 @@ from cluster.placement.cluster_version import ONE_LOG_ACROSS_CENTRES
 from cluster.quorum.levels import LOCAL_QUORUM
 from cluster.topology.changes import replicated
 from tests.resp_kv.rig import ReplyError
-from tests.sim import serving
 from tests.sim.costs.cluster import simulated
 
 pytestmark = pytest.mark.slow
@@ -210,35 +209,13 @@ def test_no_command_of_the_active_site_waits_for_its_standby(level):
                 client.pipeline(("SELECT", database), ("SET", key, 1), ("INCR", key), ("GET", key),
                                 ("DEL", key), ("RPUSH", key, 1), ("BLPOP", key, 0))
                 assert client.round_trips == 0
-        assert set(masters_at(cluster, 4)) == ({0, 1, 2} if level == "QUORUM" else {3, 4})
+        assert set(masters_at(cluster, 4)) == {3, 4}
 
 
-def test_zones_share_a_map_of_slots_from_the_upgrade_on_and_unless_their_levels_are_local():
+def test_each_zone_names_its_own_masters_before_and_after_the_upgrade():
     with simulated("abc", 2, first_version=BEFORE) as cluster:
         assert [set(masters_at(cluster, node)) for node in range(3)] == [{0}, {1}, {2}]
         cluster.upgrade.ask()
         cluster.wait_until(lambda: all(roster.orders_centres for roster in rosters(cluster)))
-        assert masters_at(cluster, 0) == masters_at(cluster, 1) == masters_at(cluster, 2)
-        assert set(masters_at(cluster, 0)) == {0, 1, 2}
-        cluster.connect(0).call("CONFIG", "SET", "read-consistency", "LOCAL_ONE")
-        assert set(masters_at(cluster, 0)) == {0}
-
-
-def test_a_user_at_a_local_level_keeps_the_map_of_its_site():
-    with simulated("aaabb", 70, partitions=8) as cluster:
-        for level, masters in ("LOCAL_QUORUM", {3, 4}), ("QUORUM", {0, 1, 2}):
-            cluster.connect(4).call("CONFIG", "SET", "user-consistency", f"cache READ {level} WRITE {level}")
-            assert set(masters_at(cluster, 4)) == masters
-
-
-def test_a_site_with_a_map_of_its_own_hears_the_events_of_one_that_has_the_common_map(monkeypatch):
-    with simulated("aaabb", 70, partitions=8) as cluster:
-        writer = cluster.connect(0)
-        monkeypatch.setattr(serving, "Connection", partial(serving.Connection, on_cluster_port=True))
-        listeners = [cluster.connect(node) for node in (3, 4)]
-        for listener in listeners:
-            listener.call("CONFIG", "SET", "read-consistency", "LOCAL_ONE")
-            listener.pipeline(("CONFIG", "SET", "notify-keyspace-events", "E$"), ("PSUBSCRIBE", "*"))
-        writer.pipeline(*[("INCR", key) for key in range(10)])
         cluster.wait_ms(SETTLE_MS)
-        assert sorted(int(event[-1]) for one in listeners for event in one.messages) == list(range(10))
+        assert [set(masters_at(cluster, node)) for node in range(3)] == [{0}, {1}, {2}]

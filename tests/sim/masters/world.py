@@ -4,7 +4,7 @@ Every node has a Sentinel port, gossips, and now and then reports write pressure
 overlapping faults have healed:
 
     all Sentinels name one master
-    a report of pressure slows down all other nodes, and lapses
+    a report of pressure slows down all other nodes that are near, and no distant one, and lapses
 
 Then that master retires, or is killed, frozen or cut off, for so long that it is declared down:
 
@@ -26,6 +26,7 @@ from functools import partial
 from types import SimpleNamespace
 from unittest.mock import patch
 
+from cluster.timing.timers import NEAR_MS
 from resp_kv.member.pressure import VALID_MS, SharedPressure
 from resp_kv.member.returns import RETURN_MS_MAX, Returns
 from resp_kv.sentinel.monitor import Monitor
@@ -130,10 +131,17 @@ class MasterWorld(CallWorld):
     def check_pressure(self):
         slow = self.random.choice(self.nodes)
         hosts = [node.member.host for node in self.nodes if node is not slow]
+        delays = [USEC_PER_KIB * self.are_near(node, slow) for node in self.nodes if node is not slow]
         slow.report_pressure()
-        self.expect(lambda: all(host.usec_per_kib == USEC_PER_KIB for host in hosts), VALID_MS,
-                    "a node does not slow down")
+        if self.options.distance_ms:
+            self.loop.run(self.loop.now_ms + self.options.distance_ms * (1 + self.options.jitter) + LOOK_MS)
+        self.expect(lambda: [host.usec_per_kib for host in hosts] == delays, VALID_MS,
+                    "a node does not slow down, or a distant one does")
         self.expect(lambda: not any(host.usec_per_kib for host in hosts), 3 * VALID_MS, "a node stays slow")
+
+    def are_near(self, one, other):
+        dcs = self.options.dcs
+        return 2 * self.options.distance_ms <= NEAR_MS or dcs[one.number] == dcs[other.number]
 
     def check_failover(self, master):
         others = [node for node in self.nodes if node is not master.node]

@@ -16,11 +16,12 @@ from cluster.atomic.execution cimport Execution
 from cluster.atomic.receipts cimport RECEIPT_MS, receipt_key
 from cluster.atomic.view cimport SEEN_MS
 from cluster.bus.roster cimport Roster
-from cluster.commits.leader cimport VERSION_BYTES
+from cluster.commits.leader cimport VERSION_BYTES, Entry
 from cluster.commits.logs cimport CommitLogs
 from cluster.storage.missed_writes cimport missed_in, range_key, range_start
 from cluster.versions.fields cimport Dot
 from cluster.versions.hlc cimport LOGICAL_BITS
+from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR
 from cluster.versions.state cimport State, winner
 from cluster.versions.version cimport Version
 from libc.stdint cimport UINT64_MAX, uint64_t
@@ -84,11 +85,27 @@ def rests_on_later_write(View view, bytes key, uint64_t above_hlc):
     if winner(state).actor & 1 and (
             (horizon.hlc >> LOGICAL_BITS) + view.coordinator.defaults.write_timeout_ms < view.clock.now_ms):
         return False
+    is_plain = not winner(state).actor & (1 | LOG_ACTOR | LOCAL_LOG_ACTOR)     # only commands leave ranges
     while horizon.hlc > above_hlc:
-        missed = winner(view.state(range_key(key, horizon.hlc)))
+        has_no_range = is_plain or is_staged_without_range(view, key, horizon)
+        missed = None if has_no_range else winner(view.state(range_key(key, horizon.hlc)))
         if missed is None:
             return horizon.actor != 0 and horizon.actor != UINT64_MAX      # or else a change of type
         horizon = range_start(missed.value, horizon.hlc)
+    return False
+
+
+cdef bint is_staged_without_range(View view, bytes key, Dot horizon) except -1:
+    """Return whether an entry in flight writes this blind version of a stored key, and no missed range for
+    it. Without a lease, each write in the key's queue would otherwise ask a quorum for that of the last."""
+    cdef Entry entry
+    cdef Version change
+    if view.leader is None or horizon.actor != view.actor:
+        return False
+    for entry in reversed(view.leader.queue):
+        for change in entry.changes:
+            if change.hlc == horizon.hlc and change.actor == horizon.actor and change.key == key:
+                return range_key(key, horizon.hlc) not in [other.key for other in entry.changes]
     return False
 
 

@@ -93,8 +93,16 @@ class Fence:
             return
         self.deputy_ms[log.group] = now_ms + turn_ms + self.env.random.randrange(turn_ms)
         has_rival = log.promised != log.accepted and self.env.steady_ms() < log.lease_ms
-        if not (has_rival or election.has_target()):
+        if not (has_rival or election.has_target() or self.follows_distant_leader(plan, election)):
             election.establish()
+
+    def follows_distant_leader(self, plan: Any, election: Any) -> bool:
+        """Return whether a responsive leader holds this replica's lease. At a distance, a new one takes
+        round trips to decide the entries before it, and a single vote for a deputy would end its term."""
+        log = election.log
+        return bool(log.leader >= 0 and self.env.steady_ms() < log.lease_ms
+                    and self.roster.is_responsive(log.leader)
+                    and self.roster.distance_at(plan, election.leader.level))
 
     def rank_in(self, plan: Any, election: Any) -> int:
         """Return how many replicas are expected to campaign before this one. None is, if this one leads

@@ -194,6 +194,7 @@ class ClusterNode(membership.Events):
         self.mender.on_loss()
         self.repairer.transfers.use_document(document, me)
         self.logs.use_plans(plans, self.repairer.marks.lost)
+        self.logs.seen_window.use_document(document)
         self.logs.omit_bodies(document.cluster_version >= OMITTED_BODIES)
         self.suspect_start.begin()
         self.moves.use_document(document, me)

@@ -10,6 +10,7 @@ write's node would store it again although a command has built on it. So the com
 A leader does that once for each write that is younger than SEEN_MS. It leaves out its own clients' writes
 once it has brought them to success itself, so clients that go to the key's coordinator pay nothing. It also
 leaves out what would take more than half of the write limit, so that no command fails for what it has read.
+With several data centres, it goes on for longer than SEEN_MS (commits/seen_window.py).
 """
 
 from cluster.atomic.execution cimport Execution
@@ -111,7 +112,9 @@ cdef bint is_staged_without_range(View view, bytes key, Dot horizon) except -1:
 
 def may_be_forgotten(View view, uint64_t hlc):
     """Return whether a plain write is so old that a leader may have seen it without leaving a receipt."""
-    return (hlc >> LOGICAL_BITS) + SEEN_MS < view.clock.now_ms
+    extra_ms = 0 if view.leader is None else (
+        view.coordinator.logs.seen_window.trusted_extra_ms(view.leader.log.partition))
+    return (hlc >> LOGICAL_BITS) + SEEN_MS + extra_ms < view.clock.now_ms
 
 
 def receipt_of(Roster roster, bytes key, uint64_t hlc, uint64_t actor):

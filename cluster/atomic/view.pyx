@@ -30,6 +30,7 @@ from cluster.atomic import write_limit
 from cluster.bus.key_filter cimport filter_of
 from cluster.bus.work cimport FILTERED, Work
 from cluster.commits.leader cimport VERSION_BYTES, Entry
+from cluster.commits.seen_window import EXTRA_MS
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, WHOLE, owner_of, unit_of
 from cluster.quorum.levels import ALL, BadLevel
@@ -65,6 +66,7 @@ cdef Py_ssize_t UNCHECKED_BYTES_MAX = write_limit.BYTES_MIN // 2
 FLUSH_NOT_LOGGED = ("ERR on a cluster a script can flush only the whole database that it runs in, at write "
                     "level QUORUM or above (across data centres, from cluster version 4 on)")
 cdef Py_ssize_t CLOCK_ENTRIES_MAX = 1 << 16            # replicas prune the clocks, and a View does not
+cdef uint64_t seen_extra_ms = EXTRA_MS
 
 
 cdef class View:
@@ -219,8 +221,7 @@ cdef class View:
         if coordinator is None:
             return 0
         self.note_use(key)
-        if actor & (1 | LOG_ACTOR | LOCAL_LOG_ACTOR) or (
-                (hlc >> LOGICAL_BITS) + SEEN_MS + 2 * self.clock.drift_ms_max < self.clock.now_ms):
+        if actor & (1 | LOG_ACTOR | LOCAL_LOG_ACTOR) or not needs_receipt(self, hlc):
             return 0
         if hlc == coordinator.replica.swept_hlc[<uint8_t>key[DATABASE_AT]] or (
                 actor == coordinator.roster.actor and coordinator.writes.is_settled(key, hlc)) or (
@@ -707,6 +708,14 @@ cdef bint may_log_flush(View view) except -1:
 cdef inline bint has_plain_writes(Plan plan, int database) noexcept:
     """Return whether writes of a physical database may go around its log at a level that takes one."""
     return database < WHOLE or (database < RECEIPTS and plan.near != plan.everywhere)
+
+
+cdef inline bint needs_receipt(View view, uint64_t hlc) except -1:
+    """Return whether a plain write is so young that the log may still be asked about it."""
+    cdef uint64_t end_ms = (hlc >> LOGICAL_BITS) + SEEN_MS + 2 * view.clock.drift_ms_max
+    cdef uint64_t now_ms = view.clock.now_ms
+    return now_ms <= end_ms or (now_ms <= end_ms + seen_extra_ms and (
+        view.coordinator.logs.seen_window.logged_extra_ms != 0))
 
 
 cdef int add_missed_range(View view, Version version, list versions) except -1:

@@ -25,6 +25,7 @@ cdef class CommitLogs(FrameHandler):
     cdef bint has_lost_disk
     cdef readonly set seen_writes          # the dots of plain writes that this node has logged lately
     cdef set older_seen_writes
+    cdef readonly object seen_window
     cdef uint64_t sweep_ms, forget_seen_ms
     cdef Py_ssize_t answered_bytes         # of entries that share slots, since the last notices
     cdef public uint64_t elections

@@ -4,6 +4,7 @@ from typing import Any
 class CommitLogs:
     elections: int
     full_disks: Any
+    seen_window: Any
     leaders: dict[int, Any]
     campaigns: dict[Any, None]
     def __init__(self, coordinator: Any) -> None: ...

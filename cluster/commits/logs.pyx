@@ -36,6 +36,7 @@ from cluster.commits.full_disks import FullDisks
 from cluster.commits.log import read_terms
 from cluster.commits.local_logs import LocalLogs
 from cluster.commits.readiness import Readiness
+from cluster.commits.seen_window import SeenWindow
 from cluster.commits.voter import Voter
 from cluster.commits.votes import Role
 from cluster.errors import StoreError
@@ -60,6 +61,7 @@ cdef class CommitLogs(FrameHandler):
         self.coordinator, self.roster = coordinator, coordinator.roster
         self.leaders, self.notices, self.watched, self.campaigns = {}, {}, {}, {}
         self.seen_writes, self.older_seen_writes = set(), set()
+        self.seen_window = SeenWindow(coordinator.env)
         coordinator.leases.renewals.on_notices = self.receive_notices
         coordinator.leases.fence = Fence(self)
         self.full_disks = FullDisks(coordinator, self.leaders)

@@ -445,9 +445,9 @@ cdef bint is_held_back(Request request) except -1:
 
 
 cdef bint awaits_distant_write(Roster roster, Request request) except -1:
-    """Return whether a write is at a responsive coordinator, where a distant election can hold it back for
-    more than a time-out. That node reports the outcome, also if it times out."""
-    return type(request) is Write and request.target >= 0 and roster.is_responsive(request.target) and (
+    """Return whether a write is at another coordinator, and has distant replicas. An election there, or the
+    takeover from a silent one, can then outlast a time-out. A coordinator reports its own time-out."""
+    return type(request) is Write and request.target >= 0 and (
         roster.distance_at(request.plan, request.level) != 0)
 
 

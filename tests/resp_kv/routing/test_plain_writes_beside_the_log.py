@@ -2,7 +2,9 @@
 
 import pytest
 
+from cluster.bus.wire import AWAITED, MISSED, frame_of, split_frame
 from cluster.placement.cluster_version import NEWEST
+from cluster.placement.keys import stored_key
 from resp_kv.routing import route
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes, parsed
 
@@ -334,3 +336,17 @@ def test_a_command_that_is_reading_sees_a_set_with_the_same_timestamp_as_the_one
     nodes.lose_frames()
     deliver_lost(nodes)
     assert nodes.finish(appending) == 2 and shown(nodes) == {b"bc"}
+
+
+def test_a_set_that_is_held_back_beyond_its_time_out_still_hears_that_it_was_missed(nodes):
+    warm_up(nodes, "SET n 1")
+    key = stored_key(0, b"n")
+    write = frame_of("W", key=key, body=b"50", request=1, hlc=nodes[3].clock.now_ms << 16, actor=2,
+                     flags=AWAITED, since=nodes[3].coordinator.roster.plan_for(key).since)
+    assert nodes.finish(run_at_leader(nodes, "INCR n")) == 2
+    nodes.lose_frames(lambda frame: frame.target == 3 and frame.kind == "A")
+    nodes.deliver_late([(3, replica, None, write) for replica in range(3)])
+    nodes.wait_ms(4000)
+    assert nodes.ask(0, "INCR n") == 3
+    nodes.deliver_late([(3, replica, None, write) for replica in range(3)])
+    assert [split_frame(frame)[2]["status"] for *_, frame in nodes.lost] == [MISSED] * 6

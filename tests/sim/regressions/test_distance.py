@@ -4,8 +4,9 @@ import pytest
 
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import QUORUM
-from resp_kv.routing.execute.plain_writes import PlainWrite, PlainWriteJob
+from resp_kv.routing.execute.plain_writes import Flag, PlainWrite, PlainWriteJob
 from tests.sim.costs.cluster import simulated
+from tests.sim.costs.test_timers import errors_in, fail
 
 pytestmark = pytest.mark.slow
 
@@ -45,3 +46,33 @@ def test_plain_writes_that_go_on_in_the_log_share_their_reads():
             node.deliver(node.router.run, job, lambda _, error: errors.append(error))
         cluster.wait_ms(5 * 300)
         assert errors == [None] * 20
+
+
+@pytest.mark.parametrize("fault", ["kill", "freeze"])
+def test_sets_of_a_busy_key_outlast_their_coordinator(fault):
+    with simulated("aaabbb", 300, jitter=0.3, break_ms=(3000, 3500), offset_ms=100) as cluster:
+        leader, *others = cluster.replicas_of("k")
+        clients = [cluster.connect(node) for node in others * 3]
+        cluster.loop.call_later(3000, fail, cluster, leader, fault)
+        replies = cluster.load(clients, lambda client: [
+            ("APPEND" if client in clients[:2] else "SET", "k", "v")], 5000)
+        assert errors_in(replies) == []
+
+
+@pytest.mark.parametrize("dcs, version, is_seen, is_decided, value", [
+    ("abc", 4, True, True, b"setappended"), ("abc", 4, False, True, b"again"),
+    ("abc", 3, False, False, b"set"), ("aaa", 4, True, False, b"setappended")])
+def test_an_old_write_in_doubt_takes_effect_once(dcs, version, is_seen, is_decided, value):
+    with simulated(dcs, 70, first_version=version) as cluster:
+        leader, other, _ = cluster.replicas_of("k")
+        node, client, errors = cluster.machines[leader].node, cluster.connect(other), []
+        client.call("SET", "k", "set")
+        cluster.wait_ms(7000)
+        stored = node.store.fetch_version(stored_key(0, b"k"))
+        if is_seen:
+            client.call("APPEND", "k", "appended")
+        write = PlainWrite(Flag.IN_DOUBT, stored.hlc, stored.actor, 2 ** 64 - 1, 0)
+        job = PlainWriteJob(node.router.node, stored.key, b"again", write, QUORUM, 2000)
+        node.deliver(node.router.run, job, lambda _, error: errors.append(error))
+        cluster.wait_until(lambda: errors)
+        assert (errors == [None], client.call("GET", "k")) == (is_decided, value)

@@ -14,7 +14,7 @@ from tests.sim.clock import EPOCH_MS
 LINES_KEPT = 400_000
 REQUESTS = (1 << 33) - 1        # above them stands the generation of who asked
 STATUS = ("APPLIED", "SUPERSEDED", "REFUSED", "NOTHING", "DRIFTED", "NOT_BEGUN", "BESIDE", "STALE",
-          "WORKING", "MISSED")
+          "WORKING", "MISSED", "SAME")
 
 
 class Trace:

@@ -449,6 +449,9 @@ class Election:
             self.roster.is_responsive(holder) or self.roster.is_busy_with(holder, plan.partition))
         if is_hidden and holder != voter and left_ms > timers.HEAD_START.near_ms:
             self.hidden_until_ms = self.env.monotonic_ms + min(left_ms, HIDDEN_MS_MAX)
+        # The voter may hear of a death a moment later. It would then win, and soon have to hand over.
+        notice_ms = min(self.roster.distance_at(plan, self.leader.level), timers.DEPUTY.near_ms)
+        is_hidden = is_hidden and self.env.monotonic_ms >= self.began_ms + notice_ms
         if (holder == voter or is_hidden) and plan.replicas.index(voter) < plan.readable:
             self.redirect(voter)
         else:

@@ -41,7 +41,7 @@ from cluster.commits.survey import UNDECIDED, Survey
 from cluster.quorum.failure import Cause, Failure, as_failure, refusal, with_remark
 from cluster.quorum.levels import ALL, EACH_QUORUM, LOCAL, QUORUM, deleting_read_level, overwriting_read_level
 from cluster.quorum.outcome import (
-    GIVEN_UP, HALTED, MOVED_ON, NO_LEADER, NOT_MERGEABLE, directive_of, of_command, of_level)
+    GIVEN_UP, HALTED, LEADER_CHANGES, MOVED_ON, NO_LEADER, NOT_MERGEABLE, directive_of, of_command, of_level)
 from cluster.standing.handover import DISK_FAILED
 from resp_kv.resp.encoding import elements_of
 from resp_kv.resp.held import HeldBytes
@@ -167,7 +167,8 @@ cdef class RoutedJob(Task):
     cdef int done(self, Request request) except -1:
         if request.result == MOVED:
             return self.retry_moved()
-        if request.result == DECLINED and not self.was_declined and self.may_begin():
+        if request.result == DECLINED and not self.was_declined and self.may_begin() and (
+                not self.meets_distant_election(request.text)):
             self.was_declined = request.text.cause != Cause.STARTING
             if self.try_next():
                 return 0
@@ -205,6 +206,12 @@ cdef class RoutedJob(Task):
         """Return what an error about a silent coordinator has to add, since the bus knows no command."""
         return (of_level(self.job.level(), not self.job.is_read(), [])
                 + directive_of(self.coordinator.roster, timeout_ms, True))
+
+    def meets_distant_election(self, error):
+        """Return whether the leader is changing among distant replicas. The next replica would campaign for
+        the job, and so delay the winner by several round trips."""
+        return error in (LEADER_CHANGES, GIVEN_UP) and (
+            self.coordinator.roster.distance_at(self.plan, self.job.level()) != 0)
 
     def knows_better(self, error):
         """Return whether another node lacks a majority that this one has. It was cut off, and will soon meet

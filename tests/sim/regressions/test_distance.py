@@ -34,6 +34,30 @@ def test_no_deputy_campaigns_against_a_leader_that_answers():
         assert traffic.frame_count(kinds="v") == 0
 
 
+def candidates_for_incr(cluster, client):
+    with cluster.counting() as traffic:
+        client.call("INCR", "k")
+    return {source for source, _, kind in traffic.frames if kind == "v"}
+
+
+def test_a_neighbour_that_hears_later_of_the_leaders_death_is_no_candidate():
+    with simulated("aaabbb", 300) as cluster:
+        leader, successor, *_ = cluster.replicas_of("k")
+        client = cluster.connect(successor)
+        cluster.load([cluster.connect(leader)], lambda _: [("INCR", "k")], 2000)
+        cluster.machines[leader].crash(False)
+        cluster.network.close(cluster.network.links[successor][leader])
+        assert candidates_for_incr(cluster, client) == {successor}
+
+
+def test_a_command_that_outwaits_a_campaign_begins_no_second_one():
+    with simulated("abc", 300) as cluster:
+        first, _, last = cluster.replicas_of("k")
+        node = cluster.machines[first].node
+        node.coordinator.leases.free_ms = node.steady_ms() + 2500
+        assert candidates_for_incr(cluster, cluster.connect(last)) == {first}
+
+
 def test_plain_writes_that_go_on_in_the_log_share_their_reads():
     """Every second one yields to the one before it, and so has to know whether that has a missed range."""
     with simulated("abc", 300, lease_reads=False) as cluster:

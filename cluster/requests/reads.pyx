@@ -29,6 +29,7 @@ from cluster.quorum.plan cimport readable
 from cluster.quorum.tally cimport Tally
 from cluster.requests.known_values cimport offer_value, take_offered
 from cluster.requests.request cimport database_in
+from cluster.requests.write cimport FINAL, Write
 from cluster.storage.replica cimport COLD, TAKEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.purging cimport is_outlived
@@ -601,10 +602,23 @@ cdef int look_here_again(Reads reads, Read request) except -1:
             return 0
     except StoreError:
         return 0
-    if reads.clock.believes(newest_in(&row)):
+    if later(&row, request) and reads.clock.believes(newest_in(&row)) and (
+            not is_unchecked(reads.requests, request.id, &row)):
         request.stale &= ~(<uint32_t>1 << plan.mine)
         reads.merge_answer(request, plan.mine, True, &row)
     return 0
+
+
+cdef bint is_unchecked(Requests requests, uint64_t read_id, const Row* row) except -1:
+    """Return whether a version is that of a write which this node has begun since a read, and may still
+    stamp again. The read's other answers are too old to vouch for it."""
+    cdef uint64_t number
+    cdef Request request
+    for number in range(requests.next_id, read_id, -1):
+        request = requests.find(number)
+        if type(request) is Write and (<Write>request).hlc == row.hlc:
+            return request.result != SUCCESS and (<Write>request).exposure != FINAL
+    return False
 
 
 cdef inline bint has_it_here(Read request) noexcept:

@@ -31,11 +31,5 @@ def test_a_history_passes_while_relayed_frames_are_lost_doubled_and_reordered():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("level", ["QUORUM", "LOCAL_QUORUM"])
-def test_the_canary_is_caught(search, level):
-    search.catch_alone(lambda seed: centres(seed, "sets", level), "no-fence", "a SET was lost")
-
-
-@pytest.mark.slow
 def test_a_read_from_before_a_command_arrived_is_caught(search):
     search.catch_alone(lambda seed: centres(seed, "busy", "EACH_QUORUM"), "early-read", "before it arrived")

@@ -142,6 +142,17 @@ cdef class Requests:
         self.under_way += 1
         return self.await_timeout(request)
 
+    def renumber(self, Request request):
+        """Give an open request a new number, so that no answer to its earlier frames reaches it."""
+        cdef Py_ssize_t place = request.id % RECENT
+        if self.recent[place] is request:
+            self.recent[place] = None
+        else:
+            del self.displaced[request.id]
+        self.next_id += 1
+        request.id = self.next_id
+        self.displaced[request.id] = request
+
     cdef int finish(self, Request request, int result, object text) except -1:
         """Tell the sink, once. `text` is the error, or None."""
         if request.result != OPEN:

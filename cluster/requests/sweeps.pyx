@@ -272,6 +272,7 @@ cdef class Sweeps(Course):
         if self.env.timers.farthest_ms and not self.requests.defaults.is_short(request.timeout_ms):
             self.requests.await_timeout(request)       # all rounds and a long lease do not fit into one
         self.release(request)
+        self.requests.renumber(request)        # a late answer has the same stamp, but has ended no lease
         self.send_round(request)
         return True
 

@@ -1,5 +1,6 @@
 """One replica answers reads alone: what the others promise it, and what that costs when it is gone."""
 
+from collections import deque
 from contextlib import closing
 
 import pytest
@@ -185,6 +186,31 @@ def test_what_the_holder_does_not_store_it_does_not_leave_out(nodes):
     nodes[1].coordinator.roster.retires(0)
     assert nodes.write(1, b"a", b"w").succeeded
     assert nodes.read(0, b"a").request.value == b"w"
+
+
+def test_a_late_answer_to_a_sweep_does_not_count_for_the_round_that_ends_leases(tmp_path):
+    """Node 1 sweeps. Nodes 3 and 4 renew the lease of node 0 until that round reaches them."""
+    def read_for(duration_ms):
+        for _ in range(duration_ms // 10):
+            read = nodes.read(0, b"a")
+            assert not (swept.done and read.done and read.request.value == b"v")
+            nodes.pass_ms(10)
+
+    with closing(Nodes(tmp_path, 5)) as nodes:
+        nodes.down(0, seen_by=[1, 2])
+        with_holder(nodes, b"a")
+        nodes[2].clock.now_ms += 100       # the sweep is repeated at once, and then keeps its stamp
+        nodes[2].clock.stamp()
+        nodes.hold(4, 1)
+        swept = sweep(nodes, 1)
+        late, nodes.held = nodes.held, deque()
+        nodes.holding = {(1, 3), (1, 4)}
+        read_for(100)
+        nodes.queue += late
+        read_for(LEASE_MS + 100)
+        nodes.let_go()
+        read_for(LEASE_MS + 100)
+        assert swept.succeeded
 
 
 def test_a_sweep_that_the_holder_misses(nodes):

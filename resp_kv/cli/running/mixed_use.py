@@ -21,6 +21,8 @@ LATELY_MINUTES = 10
 HARM = "two clients can get the same lock, job or number"
 REMEDY = ("Let all writers of a database use QUORUM (write-consistency, user-consistency or KV.CONSISTENCY), "
           "or give the local writers of each data centre a database of their own")
+BEFORE_UPGRADE = ("until the cluster is upgraded, use level SERIAL for {}. With copies in several data "
+                  "centres, plain GET and SET go around the leader at other levels")
 
 Writers = dict[str | None, list[str]]      # by the data centre of their log; None is that over all replicas
 
@@ -68,8 +70,7 @@ def of_witnesses(witnesses: Sequence[Witness], cluster_version: int) -> tuple[li
         remarks.append(f"the configured levels allow mixed use of {databases}, in which {HARM}. They write "
                        f"through {described(writers)}. {REMEDY}")
     if cluster_version < ONE_LOG_ACROSS_CENTRES:
-        remarks.append(f"until the cluster is upgraded, use level SERIAL for {databases}. With copies in "
-                       "several data centres, plain GET and SET go around the leader at other levels")
+        remarks.append(BEFORE_UPGRADE.format(databases))
     return findings, remarks
 
 

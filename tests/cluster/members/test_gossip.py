@@ -27,7 +27,7 @@ from cluster.members.gossip_format import (
     kind_of,
 )
 from cluster.placement.document import found
-from cluster.topology import upgrade
+from cluster.topology import gathering, upgrade
 from cluster.topology.format import (
     Answer,
     Ask,
@@ -98,7 +98,7 @@ def decode(payload):
     if kind in b"Gg":
         return decode_header(payload), decode_round(payload, NODE_IDS)
     return {b"F": decode_founding, b"f": decode_founding, b"D": decode_document,
-            b"N": decode_refusal, b"V": decode_ask, b"v": decode_answer,
+            b"N": decode_refusal, b"V": decode_ask, b"v": decode_answer, b"S": gathering.decode_offer,
             b"U": partial(upgrade.fields_in, layout=upgrade.QUESTION),
             b"u": partial(upgrade.fields_in, layout=upgrade.ANSWER)}[kind](payload)
 

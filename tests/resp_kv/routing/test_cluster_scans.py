@@ -76,7 +76,7 @@ def test_pubsub_tells_a_cluster_client_of_one_node(nodes, mode, before, after):
     client.run("CONFIG", "SET", "cluster-scan", mode)
     nodes.new_client(1).pipeline("SUBSCRIBE a", "SSUBSCRIBE a", "PSUBSCRIBE a*")
     nodes[1].rig.node.channels.elsewhere.heard(
-        2, [(kind, name, 1) for kind in (PLAIN, SHARD) for name in (b"a", b"b")] + [(PATTERN, b"*", 1)], True)
+        2, [(kind, name, 1, 0) for kind in (PLAIN, SHARD) for name in (b"a", b"b")] + [(PATTERN, b"*", 1, 0)])
 
     def counts():
         plain, shard, patterns, *names = client.pipeline(*[f"PUBSUB {words}" for words in (

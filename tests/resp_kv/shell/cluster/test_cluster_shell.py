@@ -21,7 +21,7 @@ def greeted_shell(clock_ms):
         document.indices[link.node_id], clock_ms, shell.environment.monotonic_ms)
     links = [SimpleNamespace(
         node_id=member_of(number).node_id, member=-1, outgoing=False, ready=True,
-        state=SimpleNamespace(ready_ms=0, other=SimpleNamespace(clock_ms=clock_ms)))
+        state=SimpleNamespace(ready_ms=0, round_trips_ms=[], other=SimpleNamespace(clock_ms=clock_ms)))
         for number in (1, 2)]
     return shell, keeper, links
 

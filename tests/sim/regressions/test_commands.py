@@ -89,8 +89,21 @@ def test_a_leader_waits_for_followers_that_are_both_damaged_around_a_collection(
         assert nodes.finish(removal) == 2
 
 
-def test_a_guess_shows_a_large_collection_that_is_only_staged(search):
-    search.reach(whole, marks("a guess shows a staged large collection"), 75000257)
+def test_a_guess_shows_a_large_collection_that_is_only_staged(tmp_path):
+    """The pop keeps the list's lock until the push is committed, so the script has to guess the list."""
+    script = "redis.call('GET', KEYS[1]) return redis.call('DEL', '{t}list')"
+    with tiny_pages(2), closing(FaultyNodes(tmp_path)) as nodes:
+        nodes.open_accounts()
+        nodes.mute_leader("{t}list")
+        push = nodes.begin(0, "RPUSH {t}list a b c d")
+        pop = nodes.begin(0, "BLPOP {t}list 0")
+        with reaching("a guess shows a staged large collection"):
+            removal = nodes.begin(0, ("EVAL", script, 1, "{t}a"))
+        assert not removal.is_done()
+        nodes.lose_frames()
+        nodes.deliver_late(nodes.lost)
+        assert [nodes.finish(one) for one in (push, pop, removal)] == [4, [b"{t}list", b"a"], 1]
+        assert nodes.ask(1, "EXISTS {t}list") == 0
 
 
 @pytest.mark.parametrize("branch, first", [("a declined command is routed anew", 2234),

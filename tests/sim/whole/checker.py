@@ -19,7 +19,8 @@ sooner than they rule one out, so at first they give up early, and the step is n
 
 The first attempts also assume what is usual, which can only rule orders out: what is sent together runs
 together, an operation follows the earlier replies of its connection, and the last ones of a broken connection
-are settled once a later operation has succeeded, or have not run at all.
+are settled once a later operation has succeeded, or have not run at all. A wrong assumption can take very
+long to refute, so an attempt that needs many states is put off until the others have had their turn.
 
 Sources: Wing and Gong, "Testing and Verifying Concurrent Objects", 1993; Lowe, "Testing for Linearizability",
 2017; Godefroid, "Partial-Order Methods for the Verification of Concurrent Systems", 1996.
@@ -40,6 +41,7 @@ from tests.sim.whole.model import Database
 from tests.sim.whole.operation import FAMILY_BITS, Form, batched
 
 STATES_MAX = 100_000            # of one Search
+FIRST_STATES = 5000             # of one Search, before its attempt is put off
 STEP_STATES = (100, 2000, 50_000)      # for which a guide looks at one step, in one attempt after the other
 MANY_UNKNOWN = 10               # operations, beyond which an order without them is looked for first
 UNGUIDED_STATES = 2             # for each operation
@@ -62,10 +64,19 @@ def check_linearizable(operations):
     with suppress(GivenUp):
         if Search(*next(attempts_for(chains, operations))).succeeds(UNGUIDED_STATES * len(operations)):
             return
+    put_off = []
     for attempt in attempts_for(chains, operations):
-        if (anomaly := GuidedSearch(*attempt).find_anomaly()) is None:
+        search = GuidedSearch(*attempt)
+        if (anomaly := search.find_anomaly(min(FIRST_STATES, STATES_MAX))) is None:
             return
-    raise anomaly
+        if search.has_given_up:
+            put_off.append(attempt)
+    if NO_ORDER in str(anomaly):           # the last attempt allows all orders
+        raise anomaly
+    for attempt in put_off:
+        if (found := GuidedSearch(*attempt).find_anomaly(STATES_MAX)) is None:
+            return
+    raise found if search.has_given_up else anomaly
 
 
 def attempts_for(chains, operations):
@@ -226,26 +237,27 @@ class Search:
 class GuidedSearch(Search):
     def __init__(self, chains, due_us):
         super().__init__(chains, due_us)
-        self.step_states, self.has_guessed = 0, False
+        self.step_states, self.has_guessed, self.has_given_up = 0, False, False
         used = {family for chain in chains for one in chain for words in one.commands
                 for family in FAMILY_BITS if family + "0" in words or family + "1" in words}
         self.guides = [Guide(self, family) for family in sorted(used)]
 
-    def find_anomaly(self):
+    def find_anomaly(self, states_max):
         """Return None if there is an order."""
         search = self
         try:
             for search in [guide.search for guide in self.guides]:
-                if not search.succeeds(STATES_MAX):
+                if not search.succeeds(states_max):
                     return search.anomaly(NO_ORDER)
             search = self
             for self.step_states in STEP_STATES:
                 self.verdicts, self.has_guessed = {}, False
-                if self.succeeds(STATES_MAX):
+                if self.succeeds(states_max):
                     return None
                 if not self.has_guessed:
                     return self.anomaly(NO_ORDER)
         except GivenUp:
+            self.has_given_up = True
             return search.anomaly(NOT_FOUND)
         return self.anomaly(NOT_FOUND)
 

@@ -96,8 +96,9 @@ def test_a_search_that_is_given_up_is_a_failure(monkeypatch):
         check_linearizable(VALID["concurrent writes in any order"])
 
 
-@pytest.mark.parametrize("unguided_states", [0, 100])
-def test_the_search_agrees_with_trying_every_order(unguided_states, monkeypatch):
+@pytest.mark.parametrize("unguided_states, first_states", [(0, 2), (0, 5000), (100, 5000)])
+def test_the_search_agrees_with_trying_every_order(unguided_states, first_states, monkeypatch):
+    monkeypatch.setattr(checker, "FIRST_STATES", first_states)
     monkeypatch.setattr(checker, "UNGUIDED_STATES", unguided_states)
     verdicts = []
     for seed in range(200):

@@ -152,6 +152,9 @@ def test_a_node_that_is_refilled_does_not_pretend_to_know_all_its_keys(cluster):
     eventually(lambda: progress(cluster, 3).get("partitions_refilling"), END_S)
     assert len(set(client.scan_iter(count=500))) == len(client.keys()) == client.dbsize() == KEYS
     assert keys_shown(cluster) == KEYS and client.randomkey().startswith(b"key:")     # by other replicas
+    # If it was away for long enough to count as down, it is the master of no slot at first.
+    eventually(lambda: any("myself" in node["flags"] and node["slots"]
+                           for node in cluster.client(3).cluster("NODES").values()), END_S)
     for words in (("CLUSTER", "COUNTKEYSINSLOT", "0"), ("CLUSTER", "GETKEYSINSLOT", "0", "1")):
         with pytest.raises(redis.BusyLoadingError, match="is being refilled"):
             client.execute_command(*words)

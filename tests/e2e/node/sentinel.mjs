@@ -41,7 +41,8 @@ async function bullmq() {
   new Worker("numbers", (job) => client.sadd("done:bullmq", job.data),
     { connection: options, lockDuration: 2000, stalledInterval: 1000, maxStalledCount: 10 }).on("error", report);
   const queue = new Queue("numbers", { connection: options }).on("error", report);
-  return (number) => queue.add("note", number, { removeOnComplete: true });
+  // The job's own command fails when ioredis gives up a connection during the failover.
+  return (number) => queue.add("note", number, { removeOnComplete: true, attempts: 10 });
 }
 
 process.stdin.on("end", () => process.exit(0)).resume();

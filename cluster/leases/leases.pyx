@@ -49,7 +49,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcpy, memset
 
-from cluster.leases.lengths import SPARE_MS, LeaseLengths
+from cluster.leases.lengths import SPARE_MS, LeaseLengths, delays_local_writes
 from cluster.quorum import levels
 
 cdef enum:
@@ -573,7 +573,8 @@ cdef class Leases:
                 held.used, held.wanted_ms = False, now_ms + WANTED_MS
                 if held.length_ms and is_first(self, plan):
                     self.distant_ms = now_ms + DISTANT_WANTED_MS
-            if held.length_ms and now_ms < self.distant_ms and is_first(self, plan):
+            if held.length_ms and now_ms < self.distant_ms and is_first(self, plan) and (
+                    not delays_local_writes(plan.places)):
                 held.wanted_ms = now_ms + WANTED_MS
             if held.wanted_ms <= now_ms or not self.wanted or not plan.may_lease or plan.mine < 0:
                 continue

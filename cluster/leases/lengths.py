@@ -5,9 +5,10 @@ the round trip to the nearest majority of the partition. That is only a wish: ea
 (limit.py), and the holder relies on nothing else.
 """
 
+from functools import lru_cache
 from typing import Any
 
-from cluster.quorum.levels import QUORUM
+from cluster.quorum.levels import QUORUM, is_leased
 from cluster.timing import timers
 
 SPARE_MS = 40                  # a round trip for which the shortest lease has room, even with rare renewals
@@ -37,3 +38,10 @@ class LeaseLengths:
         if distance_ms <= SPARE_MS:
             return self.shortest_ms if distance_ms else 0
         return min(timers.LEASE.at(distance_ms), self.longest_ms)
+
+
+@lru_cache(maxsize=1024)
+def delays_local_writes(places: tuple[str, ...]) -> bool:
+    """Return whether writes at LOCAL_QUORUM wait for a holder elsewhere, as with two replicas in each of two
+    data centres. Such a lease is kept only while it is used."""
+    return len(set(places)) > 1 and any(is_leased(places.count(dc) // 2 + 1, len(places)) for dc in places)

@@ -234,3 +234,14 @@ def test_a_restarted_node_lets_no_move_end_while_a_forgotten_lease_may_run():
         assert not repairer.knows(0, repairer.saved_epoch) & KNOWS
         scene.cluster.wait_ms(100)
         assert repairer.knows(0, repairer.saved_epoch) & KNOWS
+
+
+def test_a_read_at_quorum_does_not_delay_the_local_writes_of_small_centres_for_long():
+    with simulated("aabb", 70) as cluster:
+        holder = cluster.replicas_of("k")[0]
+        cluster.connect(holder).call("GET", "k")
+        cluster.wait_ms(3000)
+        client = cluster.connect((holder + 2) % 4)
+        client.call("KV.CONSISTENCY", "WRITE", "LOCAL_QUORUM")
+        client.call("SET", "k", "v")
+        assert client.round_trips == 0

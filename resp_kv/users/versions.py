@@ -4,6 +4,8 @@ A set of users is a map from keys to ACL rules. No rules means that the key is a
 
     login NAME          on or off, and the hashes of the passwords; absent: there is no such user
     rights NAME         commands, keys and channels
+    deleted NAME        absent always; its timestamp says when the user was last deleted. That ends its
+                        connections also at a node where a later login has replaced the deletion
     requirepass         the hash in that directive
     save users          absent always; its timestamp says when the users were last saved
     save requirepass    the same for that directive
@@ -38,6 +40,7 @@ LOGIN, RIGHTS, REQUIREPASS = "login ", "rights ", "requirepass"
 SAVE_USERS, SAVE_REQUIREPASS = "save users", "save requirepass"
 DEFAULT_LOGIN = LOGIN + "default"
 LEVELS = "levels "
+DELETED = "deleted "
 EARLIEST_MS = 1                # the timestamp of an entry that every other one replaces
 
 
@@ -113,7 +116,7 @@ class UserSet:
     def change(self, values: Values, now_ms: int) -> Update:
         """Give keys new rules, with timestamps after those known for them, whatever the clock says."""
         entries = {key: Entry(max(now_ms, self.live.get(key, NO_ENTRY).at_ms + 1), rules)
-                   for key, rules in values.items()}
+                   for key, rules in (values | deletion_marks(values)).items()}
         return self.merge(Update(self.is_settled, entries))
 
     def save(self, keys: Iterable[str]) -> Update:
@@ -166,6 +169,12 @@ def values_of(users: Any, names: Iterable[bytes] | None = None) -> Values:
 
 def names_in(keys: Iterable[str]) -> list[str]:
     return sorted({key.partition(" ")[2] for key in keys if key.startswith((LOGIN, RIGHTS))})
+
+
+def deletion_marks(values: Values) -> Values:
+    """Return the keys that record which users these changes delete."""
+    return {DELETED + key.removeprefix(LOGIN): () for key, rules in values.items()
+            if key.startswith(LOGIN) and not rules}
 
 
 def as_bytes(text: str) -> bytes:

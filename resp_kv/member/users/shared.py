@@ -34,6 +34,7 @@ from resp_kv.users.rules import RuleError, shown
 from resp_kv.users.users import DEFAULT, give_password
 from resp_kv.users.versions import (
     DEFAULT_LOGIN,
+    DELETED,
     LOGIN,
     REQUIREPASS,
     RIGHTS,
@@ -96,7 +97,7 @@ class SharedUsers(PeerProtocol):
         """ACL LOAD has replaced the users here. They count as saved, but no other node's file is written."""
         self.changed([*self.users.by_name, *map(as_bytes, names_in(self.user_set.values()))])
         self.saved.sources.note_load()
-        keys = [key for key in self.user_set.live if key.startswith((LOGIN, RIGHTS))]
+        keys = [key for key in self.user_set.live if key.startswith((LOGIN, RIGHTS, DELETED))]
         if self.saved.sources.values()[DEFAULT_LOGIN] != self.user_set.rules_of(DEFAULT_LOGIN):
             self.save_default_without_line()
             keys.remove(DEFAULT_LOGIN)
@@ -175,6 +176,7 @@ class SharedUsers(PeerProtocol):
             self.apply_all()
             self.owed.update(self.local.others())
         else:
+            self.disconnect_deleted(news.live)
             self.apply(news.live, is_late=is_late or self.local.membership.index in absent)
             self.spread(b"LATE" if is_late else b"NEW", news, but=sender, absent=absent)
             if is_late and (names := names_in(news.live)):
@@ -209,6 +211,12 @@ class SharedUsers(PeerProtocol):
         if names := names_in(keys):
             log.warning("this node takes the users %s from the cluster, not from its files", listed(names))
         self.apply(keys, is_late=True)
+
+    def disconnect_deleted(self, keys: Iterable[str]) -> None:
+        """End the connections of the users that these keys mark as deleted, even if they exist again."""
+        for key in keys:
+            if key.startswith(DELETED) and (user := self.users.get(as_bytes(key.removeprefix(DELETED)))):
+                self.users.disconnect(user)
 
     def apply(self, keys: Iterable[str], *, is_late: bool) -> None:
         """`is_late`: clients may have logged in here with what was revoked already, and have to leave."""

@@ -4,14 +4,18 @@ from collections import Counter
 
 import pytest
 
+from tests.sim.revoked import directed
 from tests.sim.revoked.canaries import CANARIES
 from tests.sim.revoked.world import LAYOUTS, revoked
 from tests.sim.run import digest_of, world_of
+from tests.sim.transactions.checker import Anomaly
 
 pytestmark = pytest.mark.slow
 
 PROMISES = {"confirmed", "saved", "kept", "restarted", "own files", "healed", "disconnected"}
-FIRST_SEEDS = {"relayed-is-not-late": 223, "unequal-beginning": 14}
+FIRST_SEEDS = {"unequal-beginning": 14}
+DIRECTED = {"relayed-is-not-late": directed.relayed_revocation,
+            "changes-while-behind": directed.change_after_missed_revocation}
 CAUGHT = {"unconfirmed": r"logs in .*\(confirmed\)", "changes-while-behind": "logs in",
           "serves-at-once": r"logs in .*\(restarted\)", "stays-connected": "is still connected",
           "late-login-stays": "is still connected", "relayed-is-not-late": "is still connected",
@@ -32,6 +36,18 @@ def test_a_seed_has_one_history():
     assert digest_of(revoked(2)) == digest_of(revoked(2))
 
 
-@pytest.mark.parametrize("canary", [name for name in CANARIES if name])
+@pytest.mark.parametrize("canary", [name for name in CANARIES if name and name not in DIRECTED])
 def test_a_canary_is_caught(search, canary):
     search.catch_alone(revoked, canary, CAUGHT[canary], first=FIRST_SEEDS.get(canary, 0))
+
+
+@pytest.mark.parametrize("canary", DIRECTED)
+def test_a_canary_is_caught_by_its_history(canary):
+    with pytest.raises(Anomaly, match=CAUGHT[canary]):
+        directed.DirectedWorld(DIRECTED[canary], 0, canary).run()
+    directed.DirectedWorld(DIRECTED[canary], 0).run()
+
+
+@pytest.mark.parametrize("history", [directed.concurrent_deletion, directed.missed_deletion])
+def test_a_deletion_ends_connections_even_if_a_later_change_replaces_it(history):
+    assert directed.DirectedWorld(history, 0).run().checker.judged["disconnected"]

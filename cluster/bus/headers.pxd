@@ -105,7 +105,7 @@ cdef packed struct VoteHeader:             # VOTE and VOTED (commits/votes.py)
 
 cdef packed struct LeaseHeader:            # LEASE and GRANTED
     uint64_t request, sent_hlc
-    uint64_t request_digest, grants_digest # of the two bodies (leases/renewals.pyx), or 0
+    uint64_t request_digest, grants_digest     # of the two bodies (leases/renewals.pyx), or 0
     uint64_t unused
     uint64_t asked_ms                      # by the steady clock of the node that asks
     uint32_t length_ms                     # that is wanted, or granted; 0: LEASE_MS

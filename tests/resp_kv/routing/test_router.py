@@ -8,7 +8,6 @@ import pytest
 from cluster.bus.wire import frame_of
 from cluster.errors import StoreError
 from cluster.placement.keys import stored_key
-from cluster.timing import timers
 from resp_kv.commands.messages import report
 from resp_kv.commands.table import COMMANDS
 from resp_kv.errors import CommandError
@@ -167,10 +166,11 @@ def test_a_command_that_comes_too_late_is_not_run(nodes):
     client.run("KV.CONSISTENCY", "WRITE", "ALL")           # at a majority it would go to the next leader
     nodes.hold(1, 0)
     assert client.send("GETSET", "a", "old") == b""
-    nodes.pass_ms(2000 + timers..near_ms)
+    verdict_ms = 100                       # at most, for the coordinator to say who was silent
+    nodes.pass_ms(2000 + verdict_ms)
     [error] = parsed(client.output())
     assert str(error).startswith("TIMEOUT the outcome is unknown")
-    nodes.pass_ms(1000 - timers..near_ms)
+    nodes.pass_ms(1000 - verdict_ms)
     nodes.let_go()
     assert nodes.values(b"a") == [b"first"] * 3
 

@@ -314,6 +314,11 @@ cdef class Coordinator:
         ask_again_when_due(self.writes)
         self.logs.tick()
 
+    def abandon(self):
+        """Let go of all requests, also of those that have ended since the last tick (Requests.abandon)."""
+        self.requests.abandon()
+        self.writes.waits.waiting.clear()
+
     def stats(self):
         """Counters by name, as INFO's section Cluster shows them."""
         requests, roster = self.requests, self.roster

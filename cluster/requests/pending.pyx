@@ -206,6 +206,7 @@ cdef class Requests:
             drop_successor(request)
             if type(request) is Write:
                 (<Write>request).probe = None
+        self.distant.clear()
 
     # -- answers ------------------------------------------------------------------------------
 

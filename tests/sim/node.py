@@ -128,7 +128,7 @@ class Node(Environment, membership.Events):
 
     def stop(self):
         self.stopped = True
-        self.coordinator.requests.abandon()
+        self.coordinator.abandon()
         self.world = self.store = self.replica = self.coordinator = self.engine = None
         self.whole = self.hints = self.repairer = self.receiver = None
         self.inbox, self.held, self.locks, self.syncing = [], [], None, None

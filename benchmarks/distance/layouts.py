@@ -62,7 +62,8 @@ def layouts(run: Run) -> Iterator[tuple[str, str]]:
             distinct = len(set(done))
             yield f"{name}: of {JOBS} jobs, lost; run twice", f"{JOBS - distinct}; {len(done) - distinct}"
             pauses = [pause_s(sites) for _ in range(run.rounds)]
-            yield f"{name}: pause in a when b is cut off, s", f"{median(pauses):.2f}"
+            # After the first cut b may lead nothing for a while, so a median would hide the failover.
+            yield f"{name}: longest pause in a when b is cut off, s", f"{max(pauses):.2f}"
 
 
 def latency_ms(run: Run, clients: Sequence[Any], action: Action) -> float:

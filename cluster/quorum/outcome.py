@@ -105,6 +105,12 @@ def not_relayed(roster, request):
                     request.timeout_ms, request.level, True, [])
 
 
+def write_unfinished(roster, request):
+    """A read has waited in vain for the end of the write that it has found."""
+    return too_late(f"a write of the key at {roster.name_of(request.target)} did not end", roster,
+                    request.timeout_ms, request.level, False, [])
+
+
 def too_late(what, roster, timeout_ms, level, writing, silent):
     effect = "the outcome of the write is unknown" if writing else "the read was given up"
     return Failure(f"TIMEOUT {effect}: {what} within {timeout_ms} ms "

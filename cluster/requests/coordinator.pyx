@@ -37,6 +37,7 @@ from cluster.centre_relay.centre_relay import CentreRelay
 from cluster.quorum import levels
 from cluster.requests.overtaking import Overtaking
 from cluster.requests.takeover import HedgedWrites
+from cluster.requests.unfinished_writes import WaitingReads
 
 cdef Ticket NO_TICKET = Ticket(0, 0)
 
@@ -72,7 +73,7 @@ cdef class Coordinator:
         self.requests = Requests(env, self.roster, self.defaults, self.behind)
         self.leases = Leases(env, self.roster, replica, Gaps(self.roster, replica, self.requests))
         self.affinity = Affinity(env, self.roster, replica, self.leases.gaps)
-        self.reads = Reads(self.requests, replica, self.leases)
+        self.reads = WaitingReads(self.requests, replica, self.leases)
         self.consulting = Consulting(self.reads)
         self.writes = Writes(self.requests, replica, self.leases, self.commits)
         self.blind = HedgedWrites(self.writes, self.reads)

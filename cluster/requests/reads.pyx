@@ -29,7 +29,6 @@ from cluster.quorum.plan cimport readable
 from cluster.quorum.tally cimport Tally
 from cluster.requests.known_values cimport offer_value, take_offered
 from cluster.requests.request cimport database_in
-from cluster.requests.write cimport FINAL, Write
 from cluster.storage.replica cimport COLD, TAKEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.purging cimport is_outlived
@@ -471,15 +470,11 @@ cdef class Reads(Course):
         if tally.enough():
             if request.stood_in and self.is_owed(request):
                 return 0
-            self.take_back(request)
             if not (tally.acks & request.hedged and tally.open or request.state == UNDER_LEASE):
                 self.requests.learn_usual(request)
             if request.stale:
-                look_here_again(self, request)
-                self.repair(request)
-            if request.state == ASKING and has_it_here(request):
-                self.leases.mark(request.plan, request.key, tally.acks & ~request.stood_in, request.beat)
-            return self.requests.finish(request, SUCCESS, None)
+                return self.reconcile(request)
+            return conclude(self, request)
         if tally.hopeful():
             return 0
         if tally.fenced:
@@ -488,6 +483,11 @@ cdef class Reads(Course):
             self.take_doubtful(request)
             return self.judge(request)
         return self.requests.finish(request, NO_QUORUM, outcome.no_quorum(self.roster, request, False))
+
+    def reconcile(self, Read request):
+        """End a read whose replicas differ."""
+        self.repair(request)
+        return conclude(self, request)
 
     cdef bint is_owed(self, Read request) noexcept:
         """Whether a replica that lives, and is not known to be silent, has not answered yet."""
@@ -587,38 +587,12 @@ cdef class Reads(Course):
         return answer == TAKEN
 
 
-cdef int look_here_again(Reads reads, Read request) except -1:
-    """Take what this node's replica has got during a read across data centres, if that replaces the plain
-    version which another has shown. This replica may have turned that write down, which then gets a new
-    stamp (overtaking.pyx), and would be shown twice."""
-    cdef Plan plan = request.plan
-    cdef Row row
-    if plan.mine < 0 or not request.stale >> plan.mine & 1 or not request.equal & ~plan.near:
-        return 0
-    if request.flags & SOLE or request.actor & 1:
-        return 0
-    try:
-        if reads.replica.read(request.key, <uint32_t>len(request.key), &row) != FOUND:
-            return 0
-    except StoreError:
-        return 0
-    if later(&row, request) and reads.clock.believes(newest_in(&row)) and (
-            not is_unchecked(reads.requests, request.id, &row)):
-        request.stale &= ~(<uint32_t>1 << plan.mine)
-        reads.merge_answer(request, plan.mine, True, &row)
-    return 0
-
-
-cdef bint is_unchecked(Requests requests, uint64_t read_id, const Row* row) except -1:
-    """Return whether a version is that of a write which this node has begun since a read, and may still
-    stamp again. The read's other answers are too old to vouch for it."""
-    cdef uint64_t number
-    cdef Request request
-    for number in range(requests.next_id, read_id, -1):
-        request = requests.find(number)
-        if type(request) is Write and (<Write>request).hlc == row.hlc:
-            return request.result != SUCCESS and (<Write>request).exposure != FINAL
-    return False
+cdef int conclude(Reads reads, Read request) except -1:
+    """End a read that has met its level."""
+    reads.take_back(request)
+    if request.state == ASKING and has_it_here(request):
+        reads.leases.mark(request.plan, request.key, request.tally.acks & ~request.stood_in, request.beat)
+    return reads.requests.finish(request, SUCCESS, None)
 
 
 cdef inline bint has_it_here(Read request) noexcept:

@@ -26,6 +26,7 @@ from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
 from cluster.requests.reads cimport Read, lend
 from cluster.requests.request cimport Request, Sink
 from cluster.requests.successors cimport end_with_successor
+from cluster.requests.unfinished_writes cimport WritersOwnSink
 from cluster.requests.write cimport (
     AT_COORDINATOR, AT_DELEGATE, FINAL, IN_DOUBT, NEWER_IN_PROBE, PROBING, yields)
 from cluster.requests.writes cimport Writes
@@ -136,7 +137,7 @@ cdef class HedgedWrites(BlindWrites):
         return 0
 
 
-cdef class Probe(Sink):
+cdef class Probe(WritersOwnSink):
     """The read of one write's key. `was_sent`: whether the coordinator was given its current stamp."""
 
     cdef HedgedWrites course

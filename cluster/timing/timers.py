@@ -77,6 +77,7 @@ MEET = Timer(1000, 4)                  # for the connections to replicas that we
 VERDICT = Timer(30, 1)                 # beyond a time-out, for its coordinator to say who was silent
 COORDINATOR = Timer(400, 2)            # for the coordinator of a write in doubt, before the log decides
 DOUBT = Timer(600, 3)                  # for a later write, which may wait for the lost coordinator's lease
+UNFINISHED_WRITE = Timer(400, 5)       # for a write that a read has met to end, perhaps in the log
 ASK_DOCUMENT = Timer(100, 1)           # between two requests for a newer document
 JOB = Timer(0, 7)                      # at least, for a forwarded command: an election, reads, its entry
 

@@ -37,6 +37,7 @@
     skewed    the same with clocks as far apart as is permitted: what the slow one stamps comes late
     hedged    few keys that all clients write and read, while links are slow or cut and nodes freeze: many
               SETs are hedged after they were read and replaced
+    contended clients in all data centres write and read one key, without any fault
     dawn      all nodes are killed. One comes back first, with a clock that is wrong by minutes or days, and
               has clients before it has company. Later all are started again, with clocks that are right:
               nothing is left of that, and whatever has its quorum is accepted
@@ -252,6 +253,18 @@ def hedged(seed):
     return options
 
 
+def contended(seed):
+    dcs = ("abc", "abb", "aabb", "aaabbb", "aabbcc", "abbabba", "abcde")[seed % 7]
+    options, random = begin("contended", seed, nodes=len(dcs), heal_ms=3200, last_ms=3000, first_ms=1000,
+                            modes=("plain",), key_count=1, clients=8, sloppy=False, burial=False,
+                            annotating=0.0, deleting=0.0, flushing=0.0, documents=0, roaming=1.0,
+                            lease_reads=True, write_ms=2000)
+    options.dcs, options.replicas = tuple(dcs), random.choice((3, len(dcs), len(dcs)))
+    options.distance_ms, options.jitter = random.choice((5, 15, 35)), 0.3
+    options.hurry_ms, options.think_ms = 0, options.distance_ms
+    return options
+
+
 def dawn(seed):
     options, random = begin("dawn", seed, nodes=3 if seed % 3 else 5, heal_ms=11_500, last_ms=11_000,
                             hints=True, hint_window_ms=60_000, expiring=0.0)
@@ -454,6 +467,7 @@ SCENARIOS = {"whole-disk": whole_disk, "bank-disk": bank_disk, "watches": watche
              "rot": partial(rot, begin=begin), "whole-rot": partial(whole_rot, whole=whole),
              "shipped": shipped, "tempest": tempest, "whole-full": whole_full, "bystanders": bystanders}
 SCENARIOS |= {name: partial(listeners, name) for name in ("tracking", "expiry", "subscriptions")}
+SCENARIOS["contended"] = contended
 SCENARIOS["local-pushes"] = local_pushes
 SCENARIOS["mixed"] = partial(mixed, draw_options)
 SCENARIOS |= {f"mixed-{name}": partial(mixed, SCENARIOS[name])

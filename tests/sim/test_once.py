@@ -70,33 +70,6 @@ def test_a_set_that_is_superseded_after_a_read_keeps_its_stamp():
     ScriptedWorld(superseded_without_a_lease).run()
 
 
-def test_a_distant_read_does_not_show_a_set_that_its_own_replica_has_turned_down():
-    def script(world):
-        read = world.begin("GET", 1, "ALL")
-        world.wait_ms(10)
-        far = world.begin("SET", 2)
-        world.wait_ms(10)
-        near = world.ask("SET", 0)
-        assert world.finish(read).shown == near.value
-        assert world.finish(far).stamps.restamps
-
-    ScriptedWorld(script, dcs=tuple("aaba"), distance_ms=50).run()
-
-
-def test_nor_does_it_show_a_later_set_of_its_own_node_that_no_other_replica_has_taken():
-    def script(world):
-        read = world.begin("GET", 2)
-        first = world.ask("SET", 0)
-        world.wait_ms(60)
-        own = world.begin("SET", 2)
-        world.wait_ms(10)
-        world.ask("SET", 0)
-        assert world.finish(read).shown == first.value
-        assert world.finish(own).stamps.restamps
-
-    ScriptedWorld(script, dcs=tuple("aaba"), distance_ms=50).run()
-
-
 @pytest.mark.slow
 def test_a_sweep_prints_the_counts(capsys):
     assert not list(run_many(1, 1, "hedged", 1))

@@ -4,7 +4,7 @@ Leaders leave receipts for young writes (atomic/seen_writes.pyx), and an older w
 outcome. A distant failover takes longer than that usual window, so with several data centres it is longer by
 EXTRA_MS. A leader may rely on that only if all earlier leaders have kept to it, so no measurement decides:
 
-    it leaves receipts for longer   once the cluster has had members in two data centres, which never ends
+    it leaves receipts for longer   once the cluster has had two data centres (`Document.has_had_several_dcs`)
     it relies on them               for the time since it saw cluster version 4, and readable replicas of the
                                     partition in two data centres. No leader of an older release, or with a
                                     document that lacks the second centre, has committed since then
@@ -26,9 +26,11 @@ class SeenWindow:
         self.since_ms: dict[int, int] = {}                 # partition -> since when all its leaders do so
 
     def use_document(self, document: Document) -> None:
-        dcs = [member.dc for member in document.members]
-        self.logged_extra_ms = EXTRA_MS if len(set(dcs)) > 1 else 0
-        if self.logged_extra_ms and document.cluster_version >= LONG_SEEN_WINDOW:
+        self.logged_extra_ms = EXTRA_MS if document.has_had_several_dcs else 0
+        if not document.has_had_several_dcs:
+            self.since_ms.clear()
+        elif document.cluster_version >= LONG_SEEN_WINDOW:
+            dcs = [member.dc for member in document.members]
             for partition, where in enumerate(document.assignments):
                 if partition not in self.since_ms and len({dcs[member] for member in where.readable}) > 1:
                     self.since_ms[partition] = self.env.steady_ms()

@@ -124,6 +124,12 @@ class Document:
         """The numbers of the members that were not declared dead. Only these count, or are waited for."""
         return tuple([number for number in self.present if self.standings[number].state != DEAD])
 
+    @cached_property
+    def has_had_several_dcs(self):
+        """Whether its members, with those that are gone, are of several data centres. No join ends that
+        (`free_number`). Only a lone member can, by changing its own, and no other node relies on it then."""
+        return len({member.dc for member in self.members}) > 1
+
     def at(self, address):
         """The member whose address was (host, bus port) when it joined, or None."""
         for number in self.present:

@@ -80,11 +80,14 @@ def check_newcomer(document, member):
 
 
 def free_number(document, before_ms):
-    """One that nobody ever had, as long as there are such; then one whose hints are gone everywhere."""
+    """One that nobody ever had, as long as there are such; then one whose hints are gone everywhere. The
+    last member that shows a second data centre keeps its number (`Document.has_had_several_dcs`)."""
     if len(document.members) < MEMBERS_MAX:
         return len(document.members)
+    sizes = Counter([member.dc for member in document.members])
     free = [(standing.gone_ms, number) for number, standing in enumerate(document.standings)
-            if standing.state == GONE and standing.gone_ms < before_ms]
+            if standing.state == GONE and standing.gone_ms < before_ms
+            and (len(sizes) > 2 or sizes[document.members[number].dc] > 1)]
     if not free:
         raise Refused(f"a cluster has at most {MEMBERS_MAX} members, also counted those that left within the "
                       "hint-window")

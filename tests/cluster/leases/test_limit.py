@@ -1,10 +1,10 @@
 """No lease is longer than the file on the disk says, and a start waits for as long."""
 
-from types import SimpleNamespace
-
 import pytest
 
 from cluster.leases.limit import UNUSED_MS, LeaseLimit
+from cluster.placement.document import found
+from tests.cluster.topology import member_of
 
 
 class Process:
@@ -16,8 +16,8 @@ class Process:
         self.learn(dcs, version, is_new)
 
     def learn(self, dcs, version, is_new=False):
-        members = [SimpleNamespace(dc=dc) for dc in dcs]
-        self.limit.use_document(SimpleNamespace(cluster_version=version, members=members), is_new)
+        members = [member_of(number, dc=dc) for number, dc in enumerate(dcs)]
+        self.limit.use_document(found(members, 1, 3, cluster_version=version), is_new)
 
     def steady_ms(self):
         return self.now_ms

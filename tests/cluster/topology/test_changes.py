@@ -186,6 +186,18 @@ def test_a_number_is_given_out_again_when_no_hint_for_it_is_left():
     check_follows(made, full)
 
 
+@pytest.mark.parametrize(("gone_dcs", "numbers"), [("b", [4, 5]), ("bb", [3, 5]), ("bc", [3, 5])])
+def test_no_join_hides_that_there_was_a_second_data_centre(gone_dcs, numbers):
+    dcs = f"aaa{gone_dcs}".ljust(MEMBERS_MAX, "a")
+    members = [member_of(number, dc=dc) for number, dc in enumerate(dcs)]
+    standings = [Standing()] * 3 + [Standing(GONE, 1, number) for number in range(3, MEMBERS_MAX)]
+    document = replace(found(members[:3], 4, 3), members=tuple(members), standings=tuple(standings))
+    for number in numbers:
+        newcomer = member_of(2000 + number, dc="a")
+        document = joined(document, newcomer, 5000, 3000)
+        assert document.has_had_several_dcs and document.members[number] == newcomer
+
+
 def test_a_new_disk_has_its_vote_from_the_next_document_on():
     document = following(founded(3), renewed, 1, "ab" * 8)
     assert document.voters == ((0, ""), (1, "ab" * 8), (2, ""))

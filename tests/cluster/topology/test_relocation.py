@@ -1,8 +1,14 @@
 """Members that come back in another place, and the copies that really exist."""
 
+from dataclasses import replace
+from types import SimpleNamespace
+
 import pytest
 
+from cluster.commits.seen_window import EXTRA_MS, SeenWindow
+from cluster.placement.assignment import at_rest
 from cluster.placement.document import found
+from cluster.placement.member import GONE, Standing
 from cluster.topology.changes import removed
 from cluster.topology.redundancy import redundancy_of
 from cluster.topology.relocation import misplacement, relocated
@@ -75,6 +81,20 @@ def test_only_a_lone_member_changes_its_data_centre():
     assert moved(founded("a"), 0, dc="b").members[0].dc == "b"
     document = founded("abc")
     assert relocated(document, 0, {0: document.members[0]._replace(dc="b")}) is None
+
+
+def test_a_lone_member_that_renames_the_second_centre_relies_on_no_long_window():
+    document = found([member_of(0, dc="a"), member_of(1, dc="b")], 1, 2)
+    env = SimpleNamespace(steady_ms=lambda: 0)
+    window = SeenWindow(env)
+    window.use_document(document)
+    env.steady_ms = lambda: EXTRA_MS
+    alone = replace(document, standings=(Standing(), Standing(GONE)), voters=((0, ""),),
+                    assignments=(at_rest((0,)),), target=((0,),))
+    window.use_document(alone)
+    assert window.trusted_extra_ms(0) == window.logged_extra_ms == EXTRA_MS
+    window.use_document(moved(alone, 0, dc="b"))
+    assert window.trusted_extra_ms(0) == window.logged_extra_ms == 0
 
 
 def test_members_that_swap_addresses_and_machines_reach_the_topology():

@@ -206,7 +206,6 @@ cdef class Requests:
             drop_successor(request)
             if type(request) is Write:
                 (<Write>request).probe = None
-        self.distant.clear()
 
     # -- answers ------------------------------------------------------------------------------
 
@@ -435,7 +434,7 @@ cdef class Requests:
 
     def awaits_work(self, Request request):
         """Return whether the time-out of a request begins again. It does while a replica is busy, and while
-        a write is held back, or may be so at its coordinator."""
+        a write is held back, or takes several rounds among distant replicas."""
         cdef Roster roster = self.roster
         if not ((is_held_back(request) or awaits_distant_write(roster, request)
                  or roster.is_patient(request.plan))
@@ -457,9 +456,9 @@ cdef bint is_held_back(Request request) except -1:
 
 
 cdef bint awaits_distant_write(Roster roster, Request request) except -1:
-    """Return whether a write is at another coordinator, and has distant replicas. An election there, or the
-    takeover from a silent one, can then outlast a time-out. A coordinator reports its own time-out."""
-    return type(request) is Write and request.target >= 0 and (
+    """Return whether a write was forwarded, and has distant replicas. An election at its coordinator, or the
+    rounds after its return from there, can then outlast a time-out. A coordinator reports its own."""
+    return type(request) is Write and (<Write>request).was_forwarded and (
         roster.distance_at(request.plan, request.level) != 0)
 
 

@@ -32,6 +32,19 @@ def test_clients_in_all_centres_set_a_busy_counter(dcs, level):
             clients, lambda client: [("SET", "k", 0) if client in clients[:12] else ("INCR", "k")], 1000))
 
 
+def test_a_set_outlasts_a_time_out_that_its_rounds_have_used_up():
+    with simulated("aaabbb", 300, jitter=0.3) as cluster:
+        clients = clients_of(cluster, "EACH_QUORUM", "EACH_QUORUM")
+        setters = clients[:12]
+        for client in setters:
+            client.call("KV.CONSISTENCY", "TIMEOUT", 1000)
+
+        def commands_of(client):
+            return [("SET", "k", 0) if client in setters else ("INCR", "k")]
+
+        assert not errors_in(cluster.load(clients, commands_of, 4000))
+
+
 def test_a_final_stamp_passes_what_only_the_last_replica_to_answer_has():
     """Both other nodes have acknowledged a SET with a clock that is ahead, and node 2 is heard late."""
     with simulated("abc", 70) as cluster:

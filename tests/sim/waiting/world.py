@@ -22,6 +22,7 @@ from tests.sim.world import REPAIR_ROUNDS, SETTLE_MS, World
 FOUNDED_MS = 250
 RETRY_MS = 500
 CALM_MS = 1500                  # longer than any time-out of a client, shorter than a renewal
+WAKING_ROUND_TRIPS = 12         # three each: the last push, an election, a notification and its peek, the pop
 
 
 class WaitingWorld(World):
@@ -76,11 +77,22 @@ class WaitingWorld(World):
         self.faults.heal()
         if self.is_calm:
             self.pass_ms(CALM_MS)
+            if self.options.distance_ms:
+                self.let_commands_travel()
         else:
             self.pass_ms(SETTLE_MS)
             self.agreement.reach()
             self.let_pops_end()
             self.pass_ms(2 * RENEW_MS + CALM_MS)
+
+    def let_commands_travel(self):
+        """Renewals are put off for as long, so this time wakes no client whose notification was missed."""
+        travel_ms = int(WAKING_ROUND_TRIPS * 2 * self.options.distance_ms * (1 + self.options.jitter))
+        for blocked in [machine.node.blocked for machine in self.machines if machine.node is not None]:
+            blocked.origin.queues.check_ms += travel_ms
+            for renewing in (blocked.origin, *blocked.groups.values()):
+                renewing.renew_ms += travel_ms
+        self.pass_ms(travel_ms)
 
     def pass_ms(self, ms):
         self.loop.run(self.loop.now_ms + ms)

@@ -22,6 +22,9 @@ its read, as does each one after it. So a task that has had its keys in vain tak
 are about to expire. A task of this node's own client needs no such rule, since it leaves the queue while it
 still has a whole time-out (bus/deadline.pyx).
 
+At a distance even a short queue can outlast a Deadline, since each turn may take a round trip. So each such
+turn renews the Deadlines of the waiters. It moves no cut-off: an attempt that expires is sent again.
+
 These invariants are checked, and a broken one halts the node (Environment.halt):
 
     a task asks for its keys only while it has none, and frees only keys that are locked
@@ -63,6 +66,7 @@ TOO_MANY_RUNS = refusal("ERR on a cluster this command, script or transaction ne
                         "reading: let it use fewer keys")
 FOREIGN_LOOK_MS = 1
 TURNS_LEFT_MIN = 4                   # after a wasted turn, a waiter needs the time for so many like it
+QUEUED_TIMEOUTS_MAX = 7              # for so long distant turns renew a waiter's Deadline
 cdef Py_ssize_t RECORD_BYTES_MAX = write_limit.RECORD_BYTES_MAX
 cdef tuple keys_ahead = (None,)      # how many keys are asked for after each of the first runs; None: all
 
@@ -146,6 +150,15 @@ cdef class Execution(Proposer):
         """The command that has one of its keys makes progress. A client with a short time-out keeps that."""
         if self.task is not None and not self.coordinator.defaults.is_short(self.levels.write_timeout_ms):
             self.task.prolong()
+
+    def allow_for_distant_turn(self):
+        """A command before it has had its turn. A client with a short time-out keeps that."""
+        timeout_ms = self.levels.write_timeout_ms
+        waited_ms = self.coordinator.roster.running_ms() - self.deadline.began_ms
+        if self.task is not None and waited_ms < QUEUED_TIMEOUTS_MAX * timeout_ms and (
+                not self.coordinator.defaults.is_short(timeout_ms)):
+            self.deadline.renew(self.coordinator.roster)
+            self.task.keep_sender_waiting()
 
     def end_if_overdue(self):
         """It has had its keys. Without a log it only waits for requests, which end by the same Deadline."""
@@ -272,6 +285,9 @@ cdef class Execution(Proposer):
         self.check_may_run()
         if not self.try_run():
             return
+        if self.reader is not None and self.keys and self.locks.waiting and (
+                0 < self.coordinator.roster.distance_at(self.plan, self.read_level) <= 2 * read_ms):
+            self.locks.note_distant_turn(self.keys)
         if view.seen_writes is not None and self.failure is None:
             self.complete_writes()
         cdef list changes = None if self.failure is not None else view.changes()

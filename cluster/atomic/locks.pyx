@@ -130,6 +130,12 @@ cdef class Locks:
         for waiter in self.waiters_for(keys):
             waiter.execution.end_if_expiring(span_ms)
 
+    def note_distant_turn(self, dict keys):
+        """Tell the waiters for these keys that a command has run, which had to read from distant replicas."""
+        cdef Waiter waiter
+        for waiter in self.waiters_for(keys):
+            waiter.execution.allow_for_distant_turn()
+
     cpdef int release(self, dict keys) except -1:
         """Let the keys go; whoever waited for them has a turn, in order, until somebody has the key."""
         if keys is self.latest:

@@ -66,6 +66,9 @@ cdef class Task(Sink):
         """It takes long, but makes progress: whoever waits for it shall go on waiting."""
         return 0
 
+    def keep_sender_waiting(self):
+        """Renew its Deadline at the node of its client, if that is another one."""
+
     def belongs_in_log(self):
         """Return whether it has to take a commit log, although none could serve it when it began."""
         return False

@@ -7,6 +7,7 @@ waits has a time-out, and under a series of faults they would add up. So one Dea
 (`Sink.deadline`), and no wait outlasts it. Only work puts it off, since a client of Redis would wait, too:
 
     a node is busy, or reports progress    `renew`: it begins again
+    a distant key serves its queue         the same (atomic/execution.pyx)
     a long run, or values of megabytes     `extend`: by as long as they may take
     the cluster is overloaded              attempts may begin for ten time-outs
     this node has stood still              that time does not count

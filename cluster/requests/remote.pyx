@@ -70,12 +70,19 @@ cdef class IncomingCommand(Sink):
 
     cpdef int prolong(self) except -1:
         """Begin the time-out again, here and at the sender, once a quarter of it is over."""
+        if self.keep_sender_waiting():
+            self.cut_off_ms = self.remote.env.monotonic_ms + self.remote.patience_ms(self.timeout_ms)
+        return 0
+
+    def keep_sender_waiting(self):
+        """Do the same without moving the cut-off, so that it does no harm if the sender never hears of it.
+        Return whether the sender was told."""
         cdef uint64_t due_ms = self.remote.env.steady_ms() + self.timeout_ms
         if due_ms < self.due_ms + self.timeout_ms // 4 or not self.may_write():
-            return 0
+            return False
         self.due_ms = due_ms
-        self.cut_off_ms = self.remote.env.monotonic_ms + self.remote.patience_ms(self.timeout_ms)
-        return self.remote.reply(self.link, self.request_id, WORKING, b"+OK\r\n", None)
+        self.remote.reply(self.link, self.request_id, WORKING, b"+OK\r\n", None)
+        return True
 
     cpdef int answer(self, bytes reply, error) except -1:
         """Send the encoded reply, or the error if there is one."""

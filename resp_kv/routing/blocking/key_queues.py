@@ -15,6 +15,9 @@ reaches a group that is gone, that costs only time:
 Each *turn* of a key has a queue of its own: lists, sorted sets, each consumer group, and XREAD, whose clients
 are all notified at once.
 
+At a distance each of these steps takes round trips. So a notification also says how many elements are
+*spare*, beyond one for each group, and so many more of the group's clients pop at once.
+
 A node that cannot reach one of a key's replicas may miss the writes that this one leads. So it notifies a
 group at each renewal, whatever its own replica has.
 
@@ -31,12 +34,15 @@ from typing import Any
 
 from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
+from cluster.items.layout import prefix_of
 from cluster.timing import timers
+from cluster.versions.head import shown
 from resp_kv.routing.blocking.arguments import GROUP, TOGETHER
 
 ENTRIES_MAX = 100_000                # of one node
 BYTES_MAX = 16 << 20                 # of the keys of those entries
 TURN_BYTES_MAX = 16
+SPARE_MAX = 64                       # elements that one notification offers
 REGISTER, LEAVE, SERVED, RENEW = range(4)          # the status of `Q`; SERVED: leave, after a pop
 
 GroupId = tuple[int, int]            # member, and the number of the group there
@@ -81,9 +87,9 @@ class KeyQueue:
 
 
 class KeyQueues:
-    """`send(member, number, key, newest_hlc, next_since_ms)` notifies a group."""
+    """`send(member, number, key, newest_hlc, next_since_ms, spare)` notifies a group."""
 
-    def __init__(self, coordinator: Any, send: Callable[[int, int, bytes, int, int], None]) -> None:
+    def __init__(self, coordinator: Any, send: Callable[[int, int, bytes, int, int, int], None]) -> None:
         self.env, self.replica, self.send = coordinator.env, coordinator.replica, send
         self.roster = coordinator.roster
         self.keys: dict[bytes, dict[bytes, KeyQueue]] = {}                 # stored key -> turn -> queue
@@ -108,7 +114,7 @@ class KeyQueues:
             self.arrivals += 1
             queue.add(group, since_ms, self.arrivals)
         if status == RENEW and not all(map(self.roster.is_responsive, self.roster.plan_for(key).replicas)):
-            self.send(*group, key, seen_hlc, 0)
+            self.send(*group, key, seen_hlc, 0, 0)
         else:
             self.notify_if_newer(group, key, turn, seen_hlc)
 
@@ -173,7 +179,7 @@ class KeyQueues:
                 return
             queue = self.entries.get(group[0], {}).get((group[1], key))
             if queue is None:
-                self.send(*group, key, newest_hlc, 0)
+                self.send(*group, key, newest_hlc, 0, 0)
             elif queue.turn == TOGETHER or is_empty:
                 self.notify(queue, group, newest_hlc)
             else:
@@ -196,7 +202,21 @@ class KeyQueues:
         if queue.turn != TOGETHER:
             self.sent.append((self.env.monotonic_ms, queue, group))
         following = queue.first(self.silent)
-        self.send(*group, queue.key, newest_hlc, following[0] if following else 0)
+        self.send(*group, queue.key, newest_hlc, following[0] if following else 0, self.spare_in(queue))
+
+    def spare_in(self, queue: KeyQueue) -> int:
+        """Return how many elements of a key are spare, or 0 if that is not known without the disk."""
+        if not self.roster.farthest_ms or queue.turn == TOGETHER or queue.turn.startswith(GROUP):
+            return 0
+        state = self.replica.known(queue.key)
+        if state is None or state.head is None:
+            return 0
+        if state.head.spread:
+            index = self.replica.indexes.held.get(prefix_of(queue.key, state.head))
+            count: int = 0 if index is None else index.size
+        else:
+            count = len(shown(state.head, self.env.clock.now_ms))
+        return min(SPARE_MAX, max(0, count - len(queue.ranks)))
 
     def tick(self) -> None:
         wait_ms = self.env.timers.anywhere(timers.NOTIFIED)

@@ -17,14 +17,16 @@ are several keys, and when the live members change, so that a node which has los
 """
 
 from collections.abc import Hashable, Iterable
+from itertools import islice
 from typing import Any
 
 from cluster.timing import timers
 from resp_kv.routing.blocking.arguments import READING
-from resp_kv.routing.blocking.key_queues import LEAVE, REGISTER, RENEW, SERVED
+from resp_kv.routing.blocking.key_queues import LEAVE, REGISTER, RENEW, SERVED, SPARE_MAX
 from resp_kv.routing.blocking.waiter import BlockedClient, Versions
 
 EMPTY_POPS = 3
+DISTANT_CONSUMERS = 2                # look after each that is served, so that their number doubles each round
 
 
 class WaitGroup:
@@ -83,14 +85,15 @@ class WaitGroup:
         """Let the next consumer look for itself. No version would show that a flush has removed its group."""
         me = self.blocked.coordinator.roster.me
         for key in list(consumer.notified) or (self.keys[:1] if consumer.answer is not None else []):
-            self.blocked.notify(me, self.number, key, consumer.notified.get(key, 0))
+            for _ in range(min(len(self.clients), DISTANT_CONSUMERS) if self.is_distant(key) else 1):
+                self.blocked.notify(me, self.number, key, consumer.notified.get(key, 0))
 
     def first_idle(self) -> BlockedClient | None:
         return next((client for client in self.clients if not client.is_busy), None)
 
     # -- coordinators -------------------------------------------------------------------------
 
-    def notify(self, key: bytes, newest_hlc: int, next_since_ms: int) -> None:
+    def notify(self, key: bytes, newest_hlc: int, next_since_ms: int, spare: int) -> None:
         """A key has changed. The next group in its queue waits since `next_since_ms`; 0 if there is none."""
         if key not in self.registered:
             return
@@ -104,6 +107,18 @@ class WaitGroup:
         else:
             self.notified[key] = newest_hlc
             self.dispatch()
+            if spare and self.is_distant(key):
+                self.offer_spare(key, newest_hlc, spare)
+
+    def offer_spare(self, key: bytes, newest_hlc: int, spare: int) -> None:
+        """Let so many clients pop beside the first. Those that are popping already count among them."""
+        for client in list(islice(self.clients, 1 + min(spare, SPARE_MAX))):
+            if not (client.is_busy or client.is_gone) and client.answer is None:
+                client.notify({key: newest_hlc})
+
+    def is_distant(self, key: bytes) -> bool:
+        roster = self.blocked.coordinator.roster
+        return bool(roster.distance_at(roster.plan_for(key), self.level))
 
     def dispatch(self) -> None:
         while self.notified and (client := self.first_idle()):

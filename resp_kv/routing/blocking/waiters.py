@@ -52,7 +52,7 @@ class BlockedClients:
         session = self.env.random.getrandbits(62) + self.node.now_ms
         self.pending_pops = PendingPops(router, self.messenger,
                                         OwnPops(self.coordinator.roster, session, self.number))
-        self.notifications: deque[tuple[int, bytes, int, int]] = deque()
+        self.notifications: deque[tuple[int, bytes, int, int, int]] = deque()
         self.is_notifying = False
         self.membership: Any = None      # plans, favoured, live and responsive members, as of the last tick
         self.renewals_due = self.probe_ms = 0
@@ -169,22 +169,23 @@ class BlockedClients:
             self.env.send_to(member, frame_of("Q", key, group.turn, request=group.number, hlc=seen_hlc,
                                               annotation=since_ms, status=status))
 
-    def notify(self, member: int, number: int, key: bytes, newest_hlc: int, next_since_ms: int = 0) -> None:
+    def notify(self, member: int, number: int, key: bytes, newest_hlc: int, next_since_ms: int = 0,
+               spare: int = 0) -> None:
         """Send an `S` frame to a group. Local groups are notified in a loop, since one that leaves at once
         has the next one notified."""
         if member != self.coordinator.roster.me:
             self.env.send_to(member, frame_of("S", key, request=number, hlc=newest_hlc,
-                                              annotation=next_since_ms))
+                                              annotation=next_since_ms, actor=spare))
             return
-        self.notifications.append((number, key, newest_hlc, next_since_ms))
+        self.notifications.append((number, key, newest_hlc, next_since_ms, spare))
         if self.is_notifying:
             return
         self.is_notifying = True
         try:
             while self.notifications:
-                number, key, newest_hlc, next_since_ms = self.notifications.popleft()
+                number, key, newest_hlc, next_since_ms, spare = self.notifications.popleft()
                 if number in self.groups:
-                    self.groups[number].notify(key, newest_hlc, next_since_ms)
+                    self.groups[number].notify(key, newest_hlc, next_since_ms, spare)
         finally:
             self.is_notifying = False
 
@@ -201,7 +202,7 @@ class BlockedClients:
         elif kind == "P":
             self.messenger.receive(member, *pop_frames.translated(header, key, body))
         elif number in self.groups:
-            self.groups[number].notify(key, header["hlc"], header["annotation"])
+            self.groups[number].notify(key, header["hlc"], header["annotation"], header["actor"])
         else:
             self.env.send_to(member, frame_of("Q", key, request=number, status=LEAVE))
 

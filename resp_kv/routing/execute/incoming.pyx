@@ -105,6 +105,9 @@ cdef class IncomingJob(RoutedJob):
         RoutedJob.prolong(self)
         return self.command.prolong()
 
+    def keep_sender_waiting(self):
+        self.command.keep_sender_waiting()
+
     cdef int answer(self, bytes reply, error) except -1:
         self.note_answered()
         return self.command.answer(reply, error)

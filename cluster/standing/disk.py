@@ -49,6 +49,9 @@ class Condition(NamedTuple):
     waits_ms: tuple[int, ...] = (0, 0, 0)      # by Operation: its longest call since the last look
 
 
+IDLE = Condition()
+
+
 class Disk(Protocol):
     """What the judge needs of the node's disk."""
 
@@ -94,7 +97,7 @@ class DiskJudge:
         self.observers: list[Callable[[], None]] = []
         self.cause, self.is_useless = "", False
         self.wait: Wait | None = None
-        self.waits_ms = Condition().waits_ms
+        self.waits_ms = IDLE.waits_ms
         self.sat_out: dict[int, tuple[int, int]] = {}      # operation -> (until when, the wait)
         self.hold_ms = self.failed_until_ms = self.useless_until_ms = 0
         self.asking: dict[tuple[int, int], int] = {}       # (member, operation) -> its last ping
@@ -110,6 +113,8 @@ class DiskJudge:
             return
         condition, now_ms = self.disk.condition(), self.env.monotonic_ms
         self.waits_ms = condition.waits_ms
+        if condition == IDLE and self.is_at_rest and not self.is_useless:
+            return
         hang = self.follow_wait(self.disk, now_ms)
         if hang or condition.is_useless:
             self.useless_until_ms = now_ms + HOLD_MS_MIN

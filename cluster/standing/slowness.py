@@ -21,7 +21,9 @@ This is one node's opinion. It takes two to demote a member (standings.py), so o
 """
 
 from collections import Counter, deque
-from statistics import fmean, median_low
+from itertools import chain
+from operator import attrgetter
+from statistics import median_low
 from typing import Any, NamedTuple
 
 from cluster.standing.format import Kind, send, set_of
@@ -179,7 +181,7 @@ class Slowness:
         peers = self.peers
         recent = {member: found for member in self.neighbours
                   if (found := peers[member].recent(now_ms, self.env.timers.of(timers.PING_OVERDUE, member)))}
-        if any(sample.has_worked for samples in recent.values() for sample in samples):
+        if any(map(attrgetter("has_worked"), chain(*recent.values()))):
             self.roster.overload_ms = max(self.roster.overload_ms, now_ms + WINDOW_MS)
         delays = {member: delay_of(found, self.distance_ms(member, recent))
                   for member, found in recent.items()}
@@ -211,8 +213,9 @@ class Slowness:
 
 
 def delay_of(samples: list[Sample], distance_ms: int) -> Delay:
-    waits_ms = sorted(0 if sample.has_worked else sample.waited_ms - distance_ms for sample in samples)
-    idle_ms = fmean(waits_ms[:-1])
-    jitter_ms = timers.SLOW.at(distance_ms) - timers.SLOW.near_ms
-    usual_ms = fmean(sample.waited_ms for sample in samples) - distance_ms - jitter_ms
-    return Delay(idle_ms, usual_ms, idle_ms >= timers.SLOW.at(distance_ms))
+    waits_ms = [0 if sample.has_worked else sample.waited_ms - distance_ms for sample in samples]
+    idle_ms = (sum(waits_ms) - max(waits_ms)) / (len(samples) - 1)
+    late_ms = timers.SLOW.at(distance_ms)
+    jitter_ms = late_ms - timers.SLOW.near_ms
+    usual_ms = sum(map(attrgetter("waited_ms"), samples)) / len(samples) - distance_ms - jitter_ms
+    return Delay(idle_ms, usual_ms, idle_ms >= late_ms)

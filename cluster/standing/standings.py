@@ -40,6 +40,11 @@ ACCUSERS_MIN = 2
 class Standings(WriteCounter):  # type: ignore[misc]
     """It demotes nobody before the first `tick`."""
 
+    # Attributes in a dict are slow to reach in a subclass of a compiled class.
+    __slots__ = ("coordinator", "env", "roster", "inquiries", "completeness", "reviews", "terms", "slowness",
+                 "disk_judge", "handover", "others", "living", "own", "sequence", "reports", "versions",
+                 "awaited", "welcomes", "slow", "demoted", "is_running", "look_ms", "ask_ms")
+
     def __init__(self, coordinator: Any, locks: Any) -> None:
         self.coordinator, self.env, self.roster = coordinator, coordinator.env, coordinator.roster
         self.inquiries = Inquiries(coordinator, self)
@@ -175,6 +180,8 @@ class Standings(WriteCounter):  # type: ignore[misc]
         if not self.is_running:
             return
         me, everything = self.roster.me, self.inquiries.holdings.all
+        if not changed and self.are_all_current():
+            return
         reports = {member: self.reports.get(member, Report()) for member in self.others} | {me: self.own}
         accusers = Counter(accused for member in (me, *self.living)
                            for accused in numbers_in(reports.get(member, Report()).slow))
@@ -188,6 +195,11 @@ class Standings(WriteCounter):  # type: ignore[misc]
             self.roster.demote(partition, [member for member, partitions in demoted.items()
                                            if partitions >> partition & 1])
         self.coordinator.affinity.is_demoted = bool(demoted.get(me, 0) & self.inquiries.holdings.mine)
+
+    def are_all_current(self) -> bool:
+        """Return whether no member is demoted, and nothing is known that could demote one."""
+        return not (self.demoted or self.slow or self.awaited or any(self.own)
+                    or any(map(any, self.reports.values())))
 
     # -- frames -------------------------------------------------------------------------------
 

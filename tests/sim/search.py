@@ -11,6 +11,7 @@ Options, and returns whether the run has met what the test is about: see `marks`
 import fcntl
 import json
 import re
+import time
 import warnings
 from contextlib import contextmanager
 from dataclasses import replace
@@ -36,12 +37,15 @@ class Search:
     def reach(self, options_of, case, first=1):
         """Return the Options of a run that has the case, or fail the test."""
         seed, timing = self.recorded() or (first, 0)
+        began = time.process_time()
         for runs, options in enumerate(islice(candidates(options_of, seed, timing), RUNS_MAX), 1):
             if case(options):
                 if self.is_refreshing:
                     self.record(options)
                 elif runs > 1:
-                    warnings.warn(f"{runs} runs were needed: pytest tests/sim --refresh-seeds", stacklevel=2)
+                    warnings.warn(f"{runs} runs were needed, and {time.process_time() - began:.0f} s of CPU, "
+                                  f"to find {[options.seed, options.timing]} for {self.test}: "
+                                  "pytest tests/sim --refresh-seeds", stacklevel=2)
                 return options
         pytest.fail(f"none of {RUNS_MAX} runs from seed {seed} on has the case of {self.test}")
 

@@ -23,7 +23,7 @@ def test_it_begins_at_the_recorded_run_and_fails_when_none_has_the_case(path):
 
 
 def test_only_a_refresh_records_what_was_found(path):
-    with pytest.warns(UserWarning, match="--refresh-seeds"):
+    with pytest.warns(UserWarning, match=r"4 runs .* s of CPU, to find \[7, 0\] .* --refresh-seeds"):
         Search("test", path=path).reach(Options, lambda options: options.seed == 7)
     Search("other", True, path).reach(Options, lambda options: options.seed == 7)
     assert json.loads(path.read_text()) == {"test": [5, 2], "other": [7, 0]}

@@ -12,7 +12,7 @@ import errno
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 
-from cluster.standing.disk import Condition
+from cluster.standing.disk import IDLE, Condition
 from engine.errors import DiskFull
 from engine.files.disk_faulty import FaultyDisk
 
@@ -103,6 +103,8 @@ class BadDisk(FaultyDisk):
     # -- for the judge -------------------------------------------------------------------------
 
     def condition(self):
+        if not (self.waiting or self.error):
+            return IDLE
         waited_ms = self.loop.now_ms - min(self.waiting.values()) if self.waiting else 0
         return Condition(self.error, bool(self.error) and self.kind == "failing reads", (waited_ms, 0, 0))
 

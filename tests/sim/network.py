@@ -92,7 +92,7 @@ class Network:
             self.world.trace.note("network", f"loses {one} -> {other}", frame)
             return
         self.depart(link, epoch, back, one, other, frame)
-        if self.lossy and frame[8:9] not in b"XY" and self.random.random() < self.options.doubles:
+        if self.lossy and frame[8] not in b"XY" and self.random.random() < self.options.doubles:
             if frame[8:9] == b"F":
                 header = split_frame(frame)[2]
                 if header["flags"] & DELEGATED:
@@ -163,9 +163,9 @@ class Network:
     def watch(self, number):
         """What a node's operating system and failure detector notice, some ten times a second."""
         if self.world.machines[number].running:
-            for other in range(self.count):
-                if other != number:
-                    self.look(self.links[number][other])
+            for link in self.links[number]:
+                if link.target != number:
+                    self.look(link)
         self.loop.call_later(self.random.uniform(0.7, 1.3) * WATCH_MS, self.watch, number)
 
     def look(self, link):
@@ -179,9 +179,10 @@ class Network:
         if reached and (peer.generation != link.peer or (
                 peer.node is None and not peer.powerless)):
             self.close(link)               # a reset came back
-        elif reached and peer.running and not self.are_members(link):
-            self.close(link)
         elif reached and peer.running:
+            if not self.are_members(link):
+                self.close(link)
+                return
             if now_ms >= link.compared_ms + CLOCKS_MS or peer.node.doubts_time() or (
                     self.world.machines[link.source].node.doubts_time()):
                 self.compare_clocks(link)

@@ -41,7 +41,7 @@ class Node(Environment, membership.Events):
     # Attributes in a dict are slow to reach in a subclass of a compiled class.
     __slots__ = ("world", "loop", "machine", "engine", "number", "generation", "chance", "inbox", "frames",
                  "answers", "replies", "held", "waking", "stopped", "syncing", "stepped", "whole",
-                 "coordinator", "members", "receiver")
+                 "coordinator", "members", "receiver", "repairer")
 
     def __init__(self, world, machine, engine):
         self.world, self.machine, self.engine = world, machine, engine
@@ -219,8 +219,10 @@ class Node(Environment, membership.Events):
         self.world.running = self
         self.read_clock()
         inbox, self.inbox = self.inbox, []
-        with suppress(DiskFull):
+        try:
             self.engine.write_room()
+        except DiskFull:
+            pass
         for action, args in inbox:
             if args:
                 action(*args)

@@ -120,6 +120,12 @@ class ObservedNode(ServingNode):
             self.note_commits()
         if self.expected:
             self.find_requests()
+        if self.writing or self.coordinator.requests.pending:
+            self.note_stamps()
+        if self.sockets:
+            self.note_replies()
+
+    def note_stamps(self):
         for operation, request in list(self.writing.items()):
             self.note_stamp(operation, request)
             if request.result:
@@ -128,6 +134,8 @@ class ObservedNode(ServingNode):
             if isinstance(request, Write) and request.rounds and request.value and (
                     request not in self.writing.values()):
                 self.note_delegated(request)
+
+    def note_replies(self):
         for call, connection in list(self.sockets.items()):
             output = connection.take_output()
             assert not connection.closing
@@ -157,8 +165,9 @@ class ObservedNode(ServingNode):
         operation.stamped(request.hlc, request.changes[0].actor if is_bundle else request.actor)
 
     def frame_arrives(self, member, link, frame):
-        self.note_ended_reads()
-        if frame[8:9] in b"FWO":
+        if self.reading:
+            self.note_ended_reads()
+        if frame[8] in b"FWO":
             self.note_write_frame(frame)
         elif frame[8:9] == b"A" and frame[STATUS_AT] == SUPERSEDED:
             self.note_superseded(split_frame(frame)[2])

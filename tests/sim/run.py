@@ -231,6 +231,8 @@ def main():
     parser.add_argument("--trace", action="store_true")
     parser.add_argument("--word")
     arguments = parser.parse_args()
+    gc.freeze()                            # modules are no garbage
+    gc.set_threshold(20_000, 5, 5)
     if arguments.digest:
         print(digest_of(options_of(arguments.seed, arguments)))
         return 0

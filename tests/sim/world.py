@@ -224,7 +224,9 @@ class World:
         if self.options.final == "repair":
             self.agreement.lose_hints()
         self.faults.heal()
-        self.loop.run(self.loop.now_ms + 120_000, lambda: all(c.done for c in self.clients))
+        end_ms = self.loop.now_ms + 120_000
+        for client in self.clients:
+            self.loop.run(end_ms, lambda client=client: client.done)
         if late := [one for one in unanswered(self.operations, self.machines) if one.late_us is None]:
             self.loop.run(self.loop.now_ms + 10_000, lambda: all(one.late_us for one in late))
         self.loop.run(max(self.loop.now_ms + SETTLE_MS, self.network.last_arrival_ms()))

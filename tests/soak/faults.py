@@ -22,6 +22,7 @@ import time
 
 import redis
 
+from tests.e2e.cluster import texts
 from tests.e2e.power_cut import PowerCut
 from tests.e2e.server import eventually
 from tests.soak.flip import flip_a_bit, is_mended
@@ -47,8 +48,20 @@ class Faults:
     def __init__(self, cluster, random, say):
         self.cluster, self.random, self.say = cluster, random, say
         self.under_way = []                # (when it ends, what ends it, name, victim)
-        self.guests = 0
+        self.guests = []
         self.done = {}
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, _kind, error, _traceback):
+        """Stop the guests. After an error print the ends of all logs, since their folder is deleted."""
+        if error is not None:
+            for node in (*self.cluster.nodes, *self.guests):
+                self.say(f"the log of {node.folder.name} ends with:\n{node.log[-3000:]}")
+        with contextlib.ExitStack() as ending:
+            for node in self.guests:
+                ending.push(node)
 
     def run_until(self, end):
         """Strike and undo until then, and be whole again."""
@@ -161,10 +174,14 @@ class Faults:
             self.say(f"  end of {fault[2]} {fault[3]}")
 
     def guest(self, victim, other, clients):
-        self.guests += 1
-        node = self.cluster.newcomer(f"guest{self.guests}")
-        node.start()
+        node = self.start_guest()
         return lambda: self.see_off(node)
+
+    def start_guest(self):
+        node = self.cluster.newcomer(f"guest{len(self.guests) + 1}")
+        self.guests.append(node)
+        node.start()
+        return node
 
     def see_off(self, node):
         """With all others there: a member that cannot hand over its data does not leave."""
@@ -178,22 +195,23 @@ class Faults:
 
     def leave(self, client, node, name):
         self.say("  it leaves")
-        eventually(lambda: attempted(client, "KV.LEAVE", name), SETTLE_S)
+        await_admission(client, name)
+        take_out(client, "KV.LEAVE", name)
         assert node.process.wait(SETTLE_S) == 0, node.log[-3000:]
 
     def die(self, client, node, name):
         self.say("  it dies, and is removed")
+        await_admission(client, name)
         node.kill()
-        eventually(lambda: attempted(client, "KV.REMOVE", name), SETTLE_S)
+        take_out(client, "KV.REMOVE", name)
 
     def be_replaced(self, client, node, name):
         self.say("  it dies, and another one takes its places")
+        await_admission(client, name)
         node.kill()
-        self.guests += 1
-        heir = self.cluster.newcomer(f"guest{self.guests}")
-        heir.start()
+        heir = self.start_guest()
         with heir.client() as own:
-            eventually(lambda: attempted(client, "KV.REPLACE", name, own.cluster("MYID").decode()), SETTLE_S)
+            take_out(client, "KV.REPLACE", name, own.cluster("MYID").decode())
         self.see_off(heir)
 
     def wipe(self, victim):
@@ -231,10 +249,36 @@ class Faults:
         eventually(lambda: all(is_settled(node) for node in self.cluster.nodes), SETTLE_S)
 
 
-def attempted(client, *words):
-    """Refused while the others have not noticed yet, or something else is being decided."""
-    with contextlib.suppress(redis.RedisError):
-        return client.execute_command(*words) == b"OK"
+def await_admission(client, name):
+    """A node answers clients before it is a member. If it dies then, there is nobody to take out."""
+    insist(lambda: is_member(client, name), f"the admission of {name}")
+
+
+def take_out(client, command, name, *words):
+    """It is refused until the others have noticed a death, and may take effect in spite of an error."""
+    insist(lambda: not is_member(client, name) or client.execute_command(command, name, *words), command)
+
+
+def is_member(client, name):
+    return any(texts(row)["id"] == name
+               for row in texts(client.execute_command("KV.TOPOLOGY", "STATUS"))["members"])
+
+
+def insist(condition, what):
+    """Wait for a condition through error replies, and name the last one if it never holds."""
+    def holds():
+        nonlocal refusal
+        try:
+            return condition()
+        except redis.RedisError as error:
+            refusal = error
+            return False
+
+    refusal = None
+    try:
+        eventually(holds, SETTLE_S)
+    except AssertionError:
+        raise AssertionError(f"{what} has not succeeded; the last refusal: {refusal}") from None
 
 
 def is_settled(node):

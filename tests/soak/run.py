@@ -81,13 +81,14 @@ def soak(seconds, seed, nodes=3, level="QUORUM", keep=False, directives=()):
             cluster = running.enter_context(SoakCluster(
                 folder, "--sloppy-quorum", "no" if strict else "yes", "--read-consistency", level,
                 "--write-consistency", level, *directives, nodes=nodes, network=network))
-            return run(cluster, seconds, seed, strict, say)
+            faults = running.enter_context(Faults(cluster, random.Random(seed), say))
+            return run(cluster, faults, seconds, seed, strict, say)
     finally:
         if not keep:
             shutil.rmtree(folder, ignore_errors=True)
 
 
-def run(cluster, seconds, seed, strict, say):
+def run(cluster, faults, seconds, seed, strict, say):
     histories = History(SPREAD), History(WHOLE, is_one_order=True)
     banks, watch = Banks(), Watch(cluster)
     clients = [Client(number, cluster.nodes, histories[number % 2], seed, strict or number % 2 == WHOLE,
@@ -97,7 +98,6 @@ def run(cluster, seconds, seed, strict, say):
                 for number in range(BANK_CLIENTS)]
     for thread in (*clients, watch):
         thread.start()
-    faults = Faults(cluster, random.Random(seed), say)
     try:
         faults.run_until(time.monotonic() + seconds)
     finally:

@@ -1,6 +1,7 @@
 """A soak run of a few seconds, and runs of which it is known that something must be found."""
 
 import random
+from types import SimpleNamespace
 
 import pytest
 
@@ -11,6 +12,7 @@ from tests.e2e.server import eventually
 from tests.sim.history import OK
 from tests.sim.transactions.workload import Workload
 from tests.soak.banks import Banks, Call
+from tests.soak.faults import Faults, is_member, take_out
 from tests.soak.run import soak
 
 __all__ = ["forking"]
@@ -35,6 +37,29 @@ def test_what_one_replica_says_is_found_to_be_too_little():
     decides whether a read meets a stale replica, so the search takes up to six runs."""
     faults = (fault for _ in range(6) for fault in soak(6, seed=18, level="ONE", directives=FEW_PARTITIONS))
     assert any("overwritten" in fault or "gone" in fault for fault in faults)
+
+
+def test_a_guest_dies_only_after_its_admission(tmp_path, monkeypatch):
+    """On a slow machine a run can be over as soon as its guest has started."""
+    def thaw_and_ask(*words):
+        for number in range(len(cluster)):
+            cluster.thaw(number)
+        return client.execute_command(*words)
+
+    with (Cluster(tmp_path, "--cluster-partitions", "8", "--cluster-node-timeout", "1000") as cluster,
+          Faults(cluster, random.Random(1), print) as faults):
+        client = cluster[0].client()
+        for number in range(len(cluster)):
+            cluster.freeze(number)
+        guest = faults.start_guest()
+        name = guest.client().cluster("MYID").decode()
+        faults.die(SimpleNamespace(execute_command=thaw_and_ask), guest, name)
+        assert client.execute_command("KV.REMOVE", name) == b"OK"
+        eventually(lambda: not is_member(client, name))
+
+        monkeypatch.setattr("tests.soak.faults.SETTLE_S", 0)
+        with pytest.raises(AssertionError, match=r"the last refusal: .* use KV\.LEAVE"):
+            take_out(client, "KV.REMOVE", client.cluster("MYID").decode())
 
 
 def test_a_transfer_that_only_a_dead_node_has_is_missed_in_its_bank(tmp_path):

@@ -13,6 +13,9 @@ cdef enum:
     STILL_BYTES_MAX = 64 << 20
     ALL_REQUESTS_BYTES_MAX = 1 << 30
     STILL_LOOKS_MAX = 20               # without a byte sent, then a peer reads no more; ten looks a second
+    # A link to another data centre has room for a few of its large frames beside STILL_BYTES_MAX.
+    LARGE_FRAME_BYTES = 1 << 20
+    LARGE_FRAMES_MAX = 3
     # Unsent answers: how many may wait while more requests are read, and in all. Those who ask are held back
     # by the first; what a single read of requests asks for may be more.
     ANSWERS_BYTES_MAX = 64 << 20
@@ -42,6 +45,7 @@ cdef class Link:
     cdef readonly bint is_slow         # clients that write wait for it
     cdef uint64_t seen_bytes_out       # at the last look
     cdef int still_looks               # since it has taken anything
+    cdef Py_ssize_t largest_bytes      # of its large frames since it last had little unsent, or 0
     cdef int receive(self, const char* text, Py_ssize_t count, Coordinator coordinator) except -1
     cdef int handle(self, const Frame* frame, Coordinator coordinator) except -1
     cdef int dispatch(self, const Frame* frame, Coordinator coordinator) except -1

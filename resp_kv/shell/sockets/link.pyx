@@ -174,6 +174,8 @@ cdef class Link:
         """False: it cannot take more, or the frame is so long that the other side would hang up."""
         if self.closed or self.is_full():
             return False
+        if PyBytes_GET_SIZE(frame) > LARGE_FRAME_BYTES:
+            self.largest_bytes = max(self.largest_bytes, PyBytes_GET_SIZE(frame))
         if PyBytes_GET_SIZE(frame) > SHORT_BYTES and len(frame) > UNSPLIT_BYTES_MAX:
             return self.add_in_parts(frame)
         self.out.pass_on(PyBytes_AS_STRING(frame), PyBytes_GET_SIZE(frame))
@@ -199,12 +201,15 @@ cdef class Link:
         return self.out.take() if self.add(frame) else None
 
     cpdef bint is_full(self) noexcept:
-        """Whether it takes no more: the other side does not read, or it is far and nobody waits for it."""
+        """Whether it takes no more: the other side does not read, or it is far and nobody waits for it.
+
+        Its member then counts as lost, so a large write must not fill the link by itself."""
         cdef Py_ssize_t unsent = self.out.unsent()
         if not self.outgoing:
             return unsent > ALL_ANSWERS_BYTES_MAX
         return unsent > still_bytes_max and (
-            self.far or self.still_looks >= STILL_LOOKS_MAX or unsent > ALL_REQUESTS_BYTES_MAX)
+            self.still_looks >= STILL_LOOKS_MAX or unsent > ALL_REQUESTS_BYTES_MAX
+            or (self.far and unsent > still_bytes_max + LARGE_FRAMES_MAX * self.largest_bytes))
 
     cdef bint lags(self) noexcept:
         """Whether clients that write have to wait until it has taken more: half of what made them wait has to
@@ -221,6 +226,8 @@ cdef class Link:
             self.seen_bytes_out, self.still_looks = self.bytes_out, 0
         elif self.still_looks < STILL_LOOKS_MAX:
             self.still_looks += 1
+        if self.out.unsent() <= LARGE_FRAME_BYTES:
+            self.largest_bytes = 0
         return 0
 
     cdef bint reads(self) noexcept:

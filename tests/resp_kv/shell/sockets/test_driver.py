@@ -14,7 +14,7 @@ from cluster.bus.wire import frame_of
 from resp_kv.shell.cluster.environment import ShellEnvironment
 from resp_kv.shell.sockets.busy import serve_while_busy
 from resp_kv.shell.sockets.driver import Driver
-from resp_kv.shell.sockets.link import Link
+from resp_kv.shell.sockets.link import Link, limit_backlog
 from tests.resp_kv.rig import Rig, encode
 
 ANSWERS_BYTES_MAX = 64 << 20             # as link.pxd has them
@@ -427,6 +427,31 @@ def test_nobody_waits_for_another_data_centre(served, lagging):
     read(ours)
     drain(served, link, ours)
     assert not link.is_full()
+
+
+@pytest.mark.parametrize("end", ["more follow", "it reads no more", "they have left"])
+def test_a_few_long_frames_do_not_fill_the_link_to_another_data_centre(served, lagging, request, end):
+    """The member of a full link counts as lost, which would fail the very writes that have filled it."""
+    link, ours = lagging
+    link.far, frame = True, frame_of("G", body=bytes(6_000_000))
+    drain(served, link, ours)
+    request.addfinalizer(lambda: limit_backlog(BACKLOG_BYTES_MAX))
+    limit_backlog(1 << 20)
+    for _ in range(3):
+        assert served.driver.send_link(link, frame)
+        served.driver.flush_now()
+        served.driver.look_at_links()
+        assert not link.is_full()
+    if end == "more follow":
+        assert served.driver.send_link(link, frame)
+    elif end == "it reads no more":
+        for _ in range(STILL_LOOKS_MAX):
+            served.driver.look_at_links()
+    else:
+        drain(served, link, ours)
+        served.driver.look_at_links()
+        fill(served, link, 4 << 20)
+    assert link.is_full()
 
 
 def test_a_link_is_full_only_if_the_other_side_reads_no_more(served, lagging):

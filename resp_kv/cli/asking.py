@@ -19,6 +19,7 @@ from resp_kv.cli.connecting import environment
 from resp_kv.cli.connecting.causes import PROBE_S, Rejected, Remedies, network_cause, tls_cause
 from resp_kv.cli.connecting.tls_ports import INFO, TlsPorts, split_address
 from resp_kv.cli.failure import Failure
+from resp_kv.config.sentinel import TOOL_NAME
 
 TIMEOUT_S = 30.0
 CONNECT_S_MAX = 10.0
@@ -124,7 +125,8 @@ class Connection:
         if password == "":
             password = environment.password()
         try:
-            self.ask("HELLO", "3", *(("AUTH", self.user, password) if password else ()))
+            self.ask("HELLO", "3", *(("AUTH", self.user, password) if password else ()),
+                     "SETNAME", TOOL_NAME)
         except Failure as failure:
             self.__exit__()
             if type(failure) is Failure:           # such as protected mode, or too many clients

@@ -4,7 +4,8 @@ Half of the Sentinel clients ask for the master again only when their connection
 a master and loses its quorum closes its client connections, or they would get NOQUORUM for as long as the cut
 lasts. That comes before their commands time out, and an error would end a Celery worker. It repeats this for
 a few seconds, because some clients come back before the other side has switched. Connections that have chosen
-their own consistency levels stay. Any other replica does the same with the connections to its read port.
+their own consistency levels stay, and so do the tools, with which an operator mends the cluster. Any other
+replica does the same with the connections to its read port.
 """
 
 import logging
@@ -17,7 +18,8 @@ from cluster.placement.document import Document
 from cluster.placement.keys import stored_key
 from cluster.quorum import levels
 from cluster.timing import timers
-from resp_kv.config.sentinel import databases_by_name
+from resp_kv.commands.connections.client import age_s
+from resp_kv.config.sentinel import TOOL_NAME, databases_by_name
 from resp_kv.member.protocol import FrameHandler, Header, PeerProtocol
 from resp_kv.node.consistency import has_own_levels
 from resp_kv.sentinel.monitor import HEARTBEAT_MS, Monitor, Replicas
@@ -109,7 +111,7 @@ class Heartbeats(PeerProtocol):
 
     def shed_clients(self, has_been_master: bool) -> None:
         clients = [client for client in self.node.clients.values() if (has_been_master or client.on_read_port)
-                   and (client.pipeline is None or not has_own_levels(client))]
+                   and (client.pipeline is None or not has_own_levels(client)) and not may_be_tool(client)]
         if clients:
             log.warning("too few replicas are heard: closing %d client connections, so that their clients "
                         "ask a Sentinel for the master", len(clients))
@@ -164,6 +166,11 @@ class Heartbeats(PeerProtocol):
     def suspect(self, member: int) -> None:
         """Clients that wait at a frozen leader send nothing from which this node could learn of it."""
         self.local.coordinator.remote.suspect(member, self.silence_ms)
+
+
+def may_be_tool(client: Any) -> bool:
+    """A new connection has a second to say so, with its first command."""
+    return client.name == TOOL_NAME.encode() or not (client.last_command or age_s(client))
 
 
 def separate_tls_port(get: Callable[[str], Any]) -> int:

@@ -10,6 +10,8 @@ import json
 import pytest
 import redis
 
+from resp_kv.cli.asking import Connection
+from tests.e2e.cluster import FEW_PARTITIONS
 from tests.e2e.network import Network, why_not
 from tests.e2e.sentinel.rig import (
     DATABASE,
@@ -125,10 +127,10 @@ def test_rolling_restart_and_the_return_to_the_leader(tmp_path):
         eventually(lambda: cluster.master() == leader_of(cluster))
 
 
-@pytest.mark.long
 def test_a_master_without_a_quorum_sends_its_clients_away(tmp_path):
-    with SentinelCluster(tmp_path) as cluster:
+    with SentinelCluster(tmp_path, *FEW_PARTITIONS) as cluster:
         master = cluster.master()
+        tool = Connection(f"127.0.0.1:{cluster[master].port}", None)
         plain, chooser = cluster[master].socket(), cluster[master].link()
         assert chooser.ask(b"KV.CONSISTENCY", b"READ", b"ONE") == b"+OK\r\n"
         subscriber = subscriber_at(cluster.sentinels[master])
@@ -138,6 +140,8 @@ def test_a_master_without_a_quorum_sends_its_clients_away(tmp_path):
         assert read_to_end(subscriber.connection._sock) == b""
         assert master_at(cluster.sentinels[master]) is None
         assert chooser.ask(b"PING") == b"+PONG\r\n"
+        with tool:
+            assert len(tool.ask("KV.TOPOLOGY", "STATUS")["members"]) == 3
         cluster.mend()
         cluster.master()
 

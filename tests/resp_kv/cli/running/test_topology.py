@@ -108,7 +108,7 @@ def test_a_change_can_be_watched(node):
 def test_a_change_and_its_plan(node):
     node.answers["KV.TOPOLOGY"] = encoded({"copies": 3, "bytes": 4_200_000, "members": MEMBERS})
     assert "3 copies of partitions, about 4 MB, would move" in run(node, "leave", "10.0.0.1:7000", "--plan")
-    assert node.asked == ["HELLO 3", "KV.TOPOLOGY PLAN LEAVE 10.0.0.1:7000"]
+    assert node.asked == ["HELLO 3 SETNAME resp-kv-tool", "KV.TOPOLOGY PLAN LEAVE 10.0.0.1:7000"]
     assert "move now" in run(node, "remove", "abab", "--force")
     assert node.asked[-2:] == ["KV.TOPOLOGY PLAN REMOVE abab FORCE", "KV.REMOVE abab FORCE"]
 

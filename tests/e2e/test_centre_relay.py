@@ -30,6 +30,16 @@ def test_writes_cross_once_and_outlast_their_relay(tmp_path, tmp_path_factory):
         write(10_000)
         return next((node for node in FAR if stat(clients[node], "passed_on") == before[node] + 2), None)
 
+    def freeze_a_relay_in_use():
+        """One that freezes while it owes an answer may count as silent, and is then given no write."""
+        relay, failures = eventually(relay_of_a_write), stat(clients[0], "failures")
+        cluster.freeze(relay)
+        write(*[10_000, 10] * 20)
+        if stat(clients[0], "failures") > failures:
+            return relay
+        cluster.thaw(relay)
+        return None
+
     def is_relayed(size):
         sent = stat(clients[0], "sent")
         write(size)
@@ -40,11 +50,8 @@ def test_writes_cross_once_and_outlast_their_relay(tmp_path, tmp_path_factory):
     with Cluster(tmp_path, *OPTIONS, *tls, nodes=4, dcs="abbb") as cluster:
         clients = cluster.clients()
         write(10_000, 10, 2_000_000, 10, 10_000)
-        relay = eventually(relay_of_a_write)
-        cluster.freeze(relay)
-        write(*[10_000, 10] * 20)
+        relay = eventually(freeze_a_relay_in_use)
         cluster.kill(relay)
-        assert stat(clients[0], "failures")
         eventually(lambda: is_relayed(10_000))
         for node in set(FAR) - {relay}:
             clients[node].execute_command("KV.CONSISTENCY", "READ", "LOCAL_ONE")

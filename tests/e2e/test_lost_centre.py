@@ -23,6 +23,8 @@ def test_the_other_centre_takes_over(tmp_path):
         lost[0].client().execute_command("ACL", "SETUSER", "before", "on", ">secret")
         for database in 0, 1:
             lost[0].client(db=database).incr("n")
+        cluster.catch_up()                 # a majority includes only one of the survivors
+        eventually(lambda: all("before" in node.client().acl_users() for node in survivors))
         for node in lost:
             node.kill()
 

@@ -139,10 +139,10 @@ def test_a_node_that_wakes_publishes_to_a_subscription_that_was_confirmed_withou
 
 def test_a_frozen_node_is_waited_for_once_and_a_restarted_one_gets_the_scripts(cluster, clients):
     cluster.freeze(2)
-    shas, end = [], time.monotonic() + 3
-    while time.monotonic() < end:
-        shas.append(clients[0].script_load(f"return 'frozen {len(shas) % 100}'"))
-    assert len(shas) > 10 and all(clients[1].script_exists(*shas[:100]))
+    shas, end = [clients[0].script_load("return 'frozen'")], time.monotonic() + 3
+    while time.monotonic() < end and len(shas) < 100:
+        shas.append(clients[0].script_load(f"return 'frozen {len(shas)}'"))
+    assert len(shas) > 10 and all(clients[1].script_exists(*shas))
     cluster.kill(2)
     cluster.mend()
-    eventually(lambda: all(cluster[2].client().script_exists(*shas[:100])))
+    eventually(lambda: all(cluster[2].client().script_exists(*shas)))

@@ -30,7 +30,7 @@ from cluster.centre_relay.sender import Sender
 class CentreRelay:
     """`deliver` is that of the Receiver."""
 
-    def __init__(self, env: Any, roster: Any, deliver: Callable[[int, Any, bytes], object]) -> None:
+    def __init__(self, env: Any, roster: Any, deliver: Callable[[int, Any, Any], object]) -> None:
         self.env, self.roster = env, roster
         self.sender, self.receiver = Sender(env, roster), Receiver(env, roster, deliver)
         self.passed_on = 0

@@ -4,11 +4,14 @@ The frame takes effect where its placeholder stands, and the later frames of tha
 then. So the protocols above see what a direct connection gives them: one order, each frame at most once, the
 right link for the answer, and nothing after the link's end.
 
+A frame that has to wait goes through `Environment.hold`, which keeps it within the memory limit, and is
+delivered in that form.
+
 Whoever reads connections calls `hold` for each frame of a link that is in `queues`, and `link_ended`.
 """
 
 from collections import deque
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Sized
 from dataclasses import dataclass
 from itertools import islice
 from typing import Any
@@ -35,7 +38,7 @@ class Placeholder:
     size: int
     came_ms: int
     probed_ms: int = 0
-    frame: bytes | None = None
+    frame: Sized | None = None
 
 
 class Queue:
@@ -43,7 +46,7 @@ class Queue:
 
     def __init__(self, member: int, now_ms: int) -> None:
         self.member = member
-        self.items: deque[bytes | Placeholder] = deque()
+        self.items: deque[Sized | Placeholder] = deque()
         self.missing: dict[Name, Placeholder] = {}
         self.size = 0
         self.progress_ms = now_ms
@@ -54,7 +57,7 @@ class Receiver:
     """`deliver(member, link, frame)` takes a frame as if it had just been read from that link. Times are
     those of `Roster.running_ms`, since frames wait unread while this node stands still."""
 
-    def __init__(self, env: Any, roster: Any, deliver: Callable[[int, Any, bytes], object]) -> None:
+    def __init__(self, env: Any, roster: Any, deliver: Callable[[int, Any, Any], object]) -> None:
         self.env, self.roster, self.deliver = env, roster, deliver
         self.queues: dict[Hashable, Queue] = {}
         self.awaited: dict[Name, Placeholder] = {}
@@ -73,7 +76,7 @@ class Receiver:
             self.deliver(member, link, frame)
 
     def hold(self, link: Hashable, frame: bytes) -> None:
-        self.enqueue(link, frame, len(frame))
+        self.enqueue(link, self.env.hold(frame), len(frame))
         self.release(link)
 
     def take_placeholder(self, name: Name, link: Hashable, relay: int, size: int) -> None:
@@ -112,7 +115,7 @@ class Receiver:
 
     # -- the queue of a link ------------------------------------------------------------------
 
-    def enqueue(self, link: Hashable, item: bytes | Placeholder, size: int) -> None:
+    def enqueue(self, link: Hashable, item: Sized | Placeholder, size: int) -> None:
         queue = self.queues[link]
         if queue.size > HELD_BYTES_MAX:
             for placeholder in list(queue.missing.values()):
@@ -122,7 +125,8 @@ class Receiver:
 
     def fill(self, placeholder: Placeholder, frame: bytes) -> None:
         name, link = placeholder.name, placeholder.link
-        placeholder.frame = frame
+        is_next = placeholder is self.queues[link].items[0]
+        placeholder.frame = frame if is_next else self.env.hold(frame)
         del self.awaited[name], self.queues[link].missing[name]
         self.arrivals.note_done(name)
         self.unreported.setdefault(link, []).append(name[2])
@@ -132,7 +136,7 @@ class Receiver:
         queue, released = self.queues[link], 0
         while queue.items:
             item = queue.items[0]
-            frame, size = (item, len(item)) if isinstance(item, bytes) else (item.frame, item.size)
+            frame, size = (item.frame, item.size) if isinstance(item, Placeholder) else (item, len(item))
             if frame is None or released >= RELEASE_BYTES_MAX or not self.env.takes_requests():
                 return
             queue.items.popleft()

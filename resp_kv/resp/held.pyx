@@ -2,7 +2,10 @@
 
 Nobody knows the size of a value before it is read, so any number of them may be under way at once. They count
 among the buffers of the process, and those that come while memory is short wait in a spool (buffered.pyx).
+Successive ones share a spool, or the thousands of frames behind a centre relay would take a descriptor each.
 """
+
+import weakref
 
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
@@ -14,18 +17,23 @@ from resp_kv.resp.spool import Spool
 cdef extern from "Python.h":
     int PyBUF_WRITE
 
+SHARED_BYTES_MAX = 1 << 20             # a longer spool takes no further value
+
+cdef object last_spool = None          # a weak reference, so that a file ends with its last value
+
 
 @cython.no_gc_clear
 cdef class HeldBytes:
     cdef bytes text                    # None while they are spooled
     cdef object spool
-    cdef Py_ssize_t size
+    cdef Py_ssize_t size, offset
 
     def __init__(self, bytes text not None):
         self.size = len(text)
         if are_buffers_full():
             try:
-                spool = Spool()
+                spool = spool_with_room()
+                self.offset = len(spool)
                 spool.append(text)
                 self.spool = spool
                 return
@@ -46,5 +54,16 @@ cdef class HeldBytes:
         if self.text is not None:
             return self.text
         cdef bytes text = PyBytes_FromStringAndSize(NULL, self.size)
-        self.spool.read_into(PyMemoryView_FromMemory(PyBytes_AS_STRING(text), self.size, PyBUF_WRITE))
+        self.spool.read_into(PyMemoryView_FromMemory(PyBytes_AS_STRING(text), self.size, PyBUF_WRITE),
+                             self.offset)
         return text
+
+
+cdef object spool_with_room():
+    """Raises OSError."""
+    global last_spool
+    spool = None if last_spool is None else last_spool()
+    if spool is None or len(spool) >= SHARED_BYTES_MAX:
+        spool = Spool()
+        last_spool = weakref.ref(spool)
+    return spool

@@ -63,9 +63,9 @@ class Spool:
         self.end = self.start + count
         os.ftruncate(self.fd, self.end)
 
-    def read_into(self, room: Any) -> None:
-        """Fill a buffer with the first bytes, which stay queued."""
-        left, at = memoryview(room), self.start
+    def read_into(self, room: Any, offset: int = 0) -> None:
+        """Fill a buffer with the bytes from this offset in the queue on. They stay queued."""
+        left, at = memoryview(room), self.start + offset
         while left:
             count = os.preadv(self.fd, [left], at)
             if not count:

@@ -128,13 +128,16 @@ cdef class Links(Turns):
             self.touch_link(link)
         return 0
 
-    def deliver(self, int _member, Link link, bytes text):
-        """Take a whole frame from the centre relay, as if it had just been read from a link."""
+    def deliver(self, int _member, Link link, held):
+        """Take a whole frame from the centre relay, as if it had just been read from a link. `held` is
+        bytes or HeldBytes."""
         cdef Frame frame
+        cdef bytes text
         if link.closed:
             return
         link.drops_writes = drops_writes(self, link)
         try:
+            text = bytes(held)
             take_frame(text, len(text), &frame)
             link.dispatch(&frame, self.coordinator)
         except Exception as error:

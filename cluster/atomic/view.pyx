@@ -52,6 +52,7 @@ from cluster.versions.state cimport (
 from cluster.versions.successor cimport succeeds
 from cluster.versions.version cimport version_from
 from cluster.versions.value_types import TYPES
+from cluster.versions.writers import LOCAL_NAME_BIT
 from libc.stdint cimport uint8_t, uint32_t
 
 from cluster.branches import reached
@@ -67,6 +68,7 @@ FLUSH_NOT_LOGGED = ("ERR on a cluster a script can flush only the whole database
                     "level QUORUM or above (across data centres, from cluster version 4 on)")
 cdef Py_ssize_t CLOCK_ENTRIES_MAX = 1 << 16            # replicas prune the clocks, and a View does not
 cdef uint64_t seen_extra_ms = EXTRA_MS
+cdef uint64_t local_name_bit = LOCAL_NAME_BIT
 
 
 cdef class View:
@@ -88,6 +90,8 @@ cdef class View:
         self.clock, self.actor, self.leader, self.whole = clock, actor, leader, True
         if leader is not None:
             self.actor |= LOCAL_LOG_ACTOR if leader.log.is_local else LOG_ACTOR
+            if leader.log.is_local:
+                self.actor ^= local_name_bit
         self.states, self.wanted = {}, {}      # (dicts in place of sets keep their order)
         self.written, self.valued = {}, {}
         return 0

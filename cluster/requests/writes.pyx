@@ -47,6 +47,7 @@ from cluster.bus.wire import BadFrame
 from cluster.quorum import levels, outcome
 from cluster.quorum.failure import Failure
 from cluster.versions.state import DamagedState
+from cluster.versions.writers import names_of
 
 cdef int QUORUM = levels.QUORUM
 cdef enum:
@@ -542,7 +543,7 @@ cdef bint is_vetoed(Write request) noexcept:
 cdef bint was_seen_here(Writes writes, Write request, uint64_t actor) except -1:
     """Return whether the command of this actor only seems to have missed a write, since it ran at this node,
     which had the write as the lease holder. It may have left one that a former leader has missed, though."""
-    if not request.is_at_holder or actor >> 32 != writes.roster.actor >> 32:
+    if not request.is_at_holder or names_of(actor)[0] not in names_of(writes.roster.actor):
         return False
     cdef Sibling missed = missed_in(writes.replica.known(request.key))
     return missed is None or missed.hlc != request.hlc

@@ -19,10 +19,11 @@ from cluster.placement.member import DEAD, GONE, IN, LEAVING, MEMBERS_MAX, Stand
 from cluster.placement.moving import is_first_copy
 from cluster.placement.placement import Placement
 from cluster.placement.voters import choose_voters
+from cluster.versions.hlc import actor_of
+from cluster.versions.writers import names_of
 
 RECOVERY_LEAP = 1000
 WEIGHT_MIN = 1e-9              # as in node-weight; far below it floating point cannot divide the shares
-ACTOR_DIGITS = 8               # of a node id: versions name their writers by these
 
 
 class Refused(Exception):
@@ -70,7 +71,7 @@ def check_newcomer(document, member):
         if other.node_id == member.node_id:
             raise Refused(f"node {member.node_id} was a member and is none any more; it may join again as a "
                           "new node, with an empty directory")
-        if other.node_id[:ACTOR_DIGITS] == member.node_id[:ACTOR_DIGITS]:
+        if other.node_id.startswith(names_of(actor_of(member.node_id, 0))):
             raise Refused(f"the id of the node begins like that of {other.node_id}, and both would write "
                           "under one name: empty its directory, it will draw another one")
         if (other.ip, other.bus_port) == (member.ip, member.bus_port) \

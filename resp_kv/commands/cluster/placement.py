@@ -84,7 +84,7 @@ def where(client, args):
     return {
         "slot": slot, "partition": 0 if cluster is None else cluster.partition_of(slot),
         "coordinator": coordinator_of(client, stored, members),
-        "replicas": [described(members[copy.member]) | version_of(copy) for copy in copies],
+        "replicas": [described(members[copy.member]) | version_of(client, copy) for copy in copies],
     }
 
 
@@ -98,7 +98,7 @@ def coordinator_of(client, stored, members):
     return members[member].id if member >= 0 else None
 
 
-def version_of(copy):
+def version_of(client, copy):
     """What a replica said of its newest version, or why it did not."""
     if copy.state is None:
         return {"answered": "no", "reason": str(copy.reason)}
@@ -106,7 +106,7 @@ def version_of(copy):
     if newest is None:
         return {"answered": "yes", "siblings": 0}
     return {"answered": "yes", "siblings": len(copy.state.siblings),
-            "dot": dot_words(newest.hlc, newest.actor), "time": time_of(newest.hlc),
+            "dot": dot_words(client, newest.hlc, newest.actor), "time": time_of(newest.hlc),
             "deleted": "yes" if newest.tombstone else "no"}
 
 

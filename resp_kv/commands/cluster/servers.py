@@ -5,13 +5,14 @@ generation, which is new at every start. As text that is `8 hex digits.generatio
 """
 
 from cluster.versions.hlc import wall_ms
+from cluster.versions.writers import names_of
 from resp_kv.commands.cluster.cluster import lone_line
 from resp_kv.errors import CommandError
 
 
-def dot_words(hlc, actor):
+def dot_words(client, hlc, actor):
     """[version, server]: the two halves of a dot."""
-    return [hlc, f"{actor >> 32:08x}.{(actor & 0xFFFFFFFF) >> 1}"]
+    return [hlc, f"{server_of(client, actor)[:8]}.{(actor & 0xFFFFFFFF) >> 1}"]
 
 
 def time_of(hlc):
@@ -21,8 +22,8 @@ def time_of(hlc):
 
 def server_of(client, actor):
     """The node id of a member; of a node that is none any more what is known of its id."""
-    start = f"{actor >> 32:08x}"
-    return next((line.id for line in lines(client) if line.id.startswith(start)), start)
+    names = names_of(actor)
+    return next((line.id for line in lines(client) if line.id.startswith(names)), names[0])
 
 
 def lines(client):

@@ -87,13 +87,13 @@ def described(client, state, sibling, copies):
         **named(client, sibling),
         "kind": "causal" if sibling.actor & 1 else "blind",
         "value": shown(sibling, client.node.now_ms), "ttl": ttl_ms(sibling, client.node.now_ms),
-        "clock": clock_pairs(clock_of(state, sibling)), "replicas": holders,
+        "clock": clock_pairs(client, clock_of(state, sibling)), "replicas": holders,
     }
 
 
 def named(client, version):
     """Which write it is, of a sibling or a loser in the journal."""
-    return {"dot": dot_words(version.hlc, version.actor), "time": time_of(version.hlc),
+    return {"dot": dot_words(client, version.hlc, version.actor), "time": time_of(version.hlc),
             "server": server_of(client, version.actor)}
 
 
@@ -102,12 +102,12 @@ def holds(state, sibling):
                for other in state.siblings)
 
 
-def clock_pairs(clock):
+def clock_pairs(client, clock):
     """[[server, version], ...]. The blind and the causal writes of a server have an entry each in
     the store; for the eye the later one is the server's."""
     pairs = {}
     for actor, hlc in clock:
-        server = dot_words(hlc, actor)[1]
+        server = dot_words(client, hlc, actor)[1]
         pairs[server] = max(hlc, pairs.get(server, 0))
     return [[server, hlc] for server, hlc in sorted(pairs.items())]
 

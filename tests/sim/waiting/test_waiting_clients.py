@@ -59,3 +59,11 @@ def test_a_canary_at_the_leader_is_caught(search, owner, name, broken, ambushes,
 @pytest.mark.slow
 def test_a_seed_is_a_history():
     assert digest_of(staged("ranking", KILLS)) == digest_of(staged("ranking", KILLS))
+
+
+@pytest.mark.slow
+def test_a_distant_run_still_shows_a_missed_notification():
+    options = replace(staged("queue", ()), dcs=tuple("abc"), distance_ms=150, write_ms=2000)
+    assert failure_of(options) is None
+    with patch.object(BlockedClients, "notify", lambda *_: 0):
+        assert "sleeps beside a filled key" in failure_of(options)

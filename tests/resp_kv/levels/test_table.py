@@ -1,4 +1,8 @@
-"""The whole command table at each level, with three, two and one node, against the rule (rule.py)."""
+"""The whole command table at each level, with three, two and one node, against the rule (rule.py).
+
+CI runs each command at each pair of levels in each situation, in one of its forms. The forms take turns, so
+each form of a command meets every pair and every situation. `-m long` runs all forms in every case.
+"""
 
 from itertools import count, cycle, product
 
@@ -91,16 +95,21 @@ def is_possible(example, form, kind):
     return not (is_nested and kind == "spread" and row.route in (Route.SCAN, Route.FLUSH))
 
 
-def prepared(nodes, kind, examples, forms):
+def trials_of(example, forms, kind, others, turn):
+    """Return a trial for each form that the example can take, or with a `turn` for one of them."""
+    trials = [Trial(example, form, others) for form in forms if is_possible(example, form, kind)]
+    trials = [trial for trial in trials if trial.form is not None]
+    return trials if turn is None else [trials[(turn + EXAMPLES.index(example)) % len(trials)]]
+
+
+def prepared(nodes, kind, examples, forms, turn=None):
     database, other = DATABASES[kind]
     for number in range(3):
         replies = nodes.begin(number, "ACL SETUSER app on >secret ~* &* +@all", ("SCRIPT", "LOAD", SCRIPT),
                               ("FUNCTION", "LOAD", "REPLACE", LIBRARY))
         assert nodes.finish(replies) == b"levels"
     others = {"OTHER": other, "PAYLOAD": nodes.ask(0, "SET dumped value", "DUMP dumped")}
-    trials = [Trial(example, form, others) for example in examples for form in forms
-              if is_possible(example, form, kind)]
-    trials = [trial for trial in trials if trial.form is not None]
+    trials = [trial for example in examples for trial in trials_of(example, forms, kind, others, turn)]
     pending = nodes.begin(0, f"SELECT {database}", *[line for trial in trials for line in trial.setting_up()])
     nodes.finish(pending)
     assert errors_in(parsed(pending.output)) == []
@@ -124,13 +133,19 @@ def check_trials(nodes, kind, trials, read, write, running, through):
     assert not complaints, "\n".join(complaints)
 
 
-@pytest.mark.parametrize(("read", "write", "running", "through"), [
-    pytest.param(*pair, *situation, id=f"{'/'.join(pair)} at {situation[1]} of {situation[0]}",
-                 marks=() if (*pair, *situation) in QUICK else pytest.mark.slow)
-    for pair in PAIRS for situation in SITUATIONS])
+def cases():
+    assert min(len(PAIRS), len(SITUATIONS)) >= len(FORMS), "some form would never have its turn"
+    for (row, pair), (column, situation) in product(enumerate(PAIRS), enumerate(SITUATIONS)):
+        case, name = (*pair, *situation), f"{'/'.join(pair)} at {situation[1]} of {situation[0]}"
+        yield pytest.param(*case, None, id=name, marks=() if case in QUICK else pytest.mark.long)
+        if case not in QUICK:
+            yield pytest.param(*case, row + column, id=f"{name}, one form", marks=pytest.mark.slow)
+
+
+@pytest.mark.parametrize(("read", "write", "running", "through", "turn"), list(cases()))
 @pytest.mark.parametrize("kind", DATABASES)
-def test_each_command_follows_the_rule(nodes, kind, read, write, running, through):
-    trials = prepared(nodes, kind, EXAMPLES, FORMS)
+def test_each_command_follows_the_rule(nodes, kind, read, write, running, through, turn):
+    trials = prepared(nodes, kind, EXAMPLES, FORMS, turn)
     stop_others(nodes, running)
     check_trials(nodes, kind, trials, read, write, running, through)
 

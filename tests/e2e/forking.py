@@ -24,7 +24,10 @@ ROOT = Path(__file__).parents[2]
 PROGRAM = [sys.executable, "-m", "resp_kv"]
 PRELOADED = {"server": ("resp_kv.cli.serving", "resp_kv.shell.server", "resp_kv.shell.cluster.cluster_shell",
                         "resp_kv.documents.jsonpath_dialect", "orjson", "re2"),
-             "tools": ("resp_kv.cli.app",)}
+             "tools": ("resp_kv.cli.app", "resp_kv.cli.backups.merging", "resp_kv.cli.backups.restoring",
+                       "resp_kv.cli.backups.taking", "resp_kv.cli.transfer.exporting",
+                       "resp_kv.cli.transfer.follow.command", "resp_kv.cli.transfer.importing",
+                       "rich.console", "rich.progress", "rich.table")}
 LOCK = threading.Lock()
 CLONE_NEWNET = 0x40000000
 
@@ -125,10 +128,17 @@ def become_program(command, environment, namespace, output, errors):
     import_module("resp_kv.__main__").main()
 
 
-if __name__ == "__main__":
-    for name in PRELOADED[sys.argv[1]]:
+def preload(kind):
+    for name in PRELOADED[kind]:
         import_module(name)
     import_module("resp_kv.commands").load()
+    if kind == "tools":                    # Typer imports its validators when it first parses a command line
+        command = import_module("typer.main").get_command(import_module("resp_kv.cli.app").app)
+        command.make_context("resp-kv", ["status"])
     gc.freeze()
+
+
+if __name__ == "__main__":
+    preload(sys.argv[1])
     if (start := answer_questions()) is not None:
         become_program(**start)

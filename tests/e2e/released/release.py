@@ -8,6 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from tests.e2e import forking
 from tests.e2e.cluster import SECRET, Cluster, accepted
 from tests.e2e.server import Node, eventually
 from tests.e2e.two_servers import TIMEOUT_S, Link
@@ -29,8 +30,11 @@ class Program:
 
     def output(self, *arguments):
         """Run its Python with these arguments, and return the standard output."""
-        done = subprocess.run([*self.python, *map(str, arguments)], capture_output=True, text=True,
-                              timeout=TIMEOUT_S)
+        command = [*self.python, *map(str, arguments)]
+        if command[:len(forking.PROGRAM)] == forking.PROGRAM:
+            done = forking.run(*command[len(forking.PROGRAM):])
+        else:
+            done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 

@@ -50,6 +50,7 @@ class Clone:
         for name, text in SOURCES.items():
             (folder / name).write_text(text)
         shutil.copy(ROOT / "setup.py", folder)
+        self.edit("setup.py", '"-O3"', '"-O0"')            # or optimizing would be most of each test
         (folder / "setup.cfg").write_text("[options]\npackages = engine\n")
         (folder / "tools/Cython").symlink_to(Path(Cython.__file__).parent)
         self.environment = {name: value for name, value in os.environ.items() if "CCACHE" not in name} | {

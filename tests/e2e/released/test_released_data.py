@@ -8,7 +8,7 @@ import pytest
 from cluster.placement.cluster_version import NEWEST
 from engine import Engine
 from resp_kv.cli.backups.target import Target
-from tests.e2e.cluster import SMALL
+from tests.e2e.cluster import FEW_PARTITIONS, SMALL
 from tests.e2e.released.contents import differences, live_keys
 from tests.e2e.released.patches import DOCUMENTS, PATCHED_KEYS, format_of, has_patch_of
 from tests.e2e.released.release import (
@@ -101,8 +101,10 @@ def test_a_single_node_opens_whole(release, tmp_path):
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_a_single_node_becomes_a_cluster(release, tmp_path):
+    """The files of a single node know no partitions, so one release is enough for the default number."""
+    partitions = () if release == RELEASES[-1] else FEW_PARTITIONS
     expected = unpack(release, "one-node", tmp_path)
-    with ReleaseCluster(TODAY, tmp_path, *OPTIONS) as cluster:
+    with ReleaseCluster(TODAY, tmp_path, *OPTIONS, *partitions) as cluster:
         assert_whole(cluster[1], expected["end"])
         assert_takes_writes(cluster[2])
 

@@ -21,7 +21,9 @@ SIDE_BY_SIDE := -n $(WORKERS) --dist loadgroup --no-loadscope-reorder
 # Some tests run make, and must not inherit the options and variables of this one.
 TESTING := env -u MAKEFLAGS -u ARGS MALLOC_MMAP_THRESHOLD_=4000000 PATH="$$PATH:$(CURDIR)/build/tools/usr/bin"
 PYTEST := $(TESTING) $(BIN)/pytest
-# Each of these keeps two cores busy with nodes at their default time-outs, so nothing else may use those.
+CI_PYTEST := $(PYTEST) --level ci --durations 15
+WHEN_IDLE = $(shell chrt --idle 0 true 2> /dev/null && echo chrt --idle 0 || echo nice -n 19)
+# Each of these keeps two cores busy with nodes at their default time-outs, so nothing else may compete for those.
 FAILOVER := tests/e2e/failover/test_scenarios.py
 UPGRADE := tests/upgrade/test_upgrade.py
 ON_TWO_CORES_EACH := -n $(shell echo $$((($$(nproc) + 1) / 2)))
@@ -48,7 +50,8 @@ ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
 .PHONY: help build serve cluster test test-ci test-release test-cost test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy $(LINTERS) test-bytecode format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
-	bench-distance bench-follow bench-json bench-levels bench-memory bench-nodes bench-scale bench-sustained bench-transfer differential cluster-clients ci-old-releases ci-this-release check clean distclean $(LEFT_OVER)
+	bench-distance bench-follow bench-json bench-levels bench-memory bench-nodes bench-scale bench-sustained bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER) \
+	ci-in-turn ci-old-releases ci-this-release ci-mixed-releases ci-failover-and-upgrade ci-simulator
 ifneq ($(FLAGS_NOW),$(shell cat $(FLAGS) 2> /dev/null))
 .PHONY: $(FLAGS)
 endif
@@ -73,15 +76,34 @@ test-bytecode:
 	@$(PYTEST) --collect-only --level quick tests > /dev/null || true
 
 test-ci: $(READY)  ## what CI runs after make test: the slow tests, the failover scenarios and the upgrade
-	@$(MAKE) --no-print-directory -j 2 ci-old-releases ci-this-release
-	$(PYTEST) $(SIDE_BY_SIDE) --level ci tests/upgrade --ignore $(UPGRADE)
-	$(PYTEST) $(ON_TWO_CORES_EACH) --level ci $(FAILOVER) $(UPGRADE)
+	@$(MAKE) --no-print-directory --keep-going -j 3 ci-in-turn timed-ci-simulator timed-ci-old-releases
+
+# A stage runs even if an earlier one has failed.
+ci-in-turn:
+	@status=0; for stage in ci-this-release ci-mixed-releases ci-failover-and-upgrade; do \
+		$(MAKE) --no-print-directory timed-$$stage || status=$$?; \
+	done; exit $$status
+
+timed-%:
+	@$(MAKE) --no-print-directory $*; status=$$?; echo "== $* took $$SECONDS s"; exit $$status
 
 ci-old-releases:
 	$(BIN)/python -m tests.upgrade.releases > /dev/null
 
 ci-this-release:
-	$(PYTEST) $(SIDE_BY_SIDE) --level ci tests --ignore $(FAILOVER) --ignore tests/upgrade
+	$(CI_PYTEST) $(SIDE_BY_SIDE) tests --ignore $(FAILOVER) --ignore tests/upgrade --ignore tests/sim
+
+ci-mixed-releases: ci-old-releases
+	$(CI_PYTEST) $(SIDE_BY_SIDE) tests/upgrade --ignore $(UPGRADE)
+
+ci-failover-and-upgrade: ci-old-releases
+	$(CI_PYTEST) $(ON_TWO_CORES_EACH) $(FAILOVER) $(UPGRADE)
+
+# The simulator has a clock of its own, so it can do with the CPU time that the other stages leave idle. One of its
+# tests may then wait for as long as they take. Its output comes in one piece.
+ci-simulator:
+	@output=$$($(WHEN_IDLE) $(CI_PYTEST) $(SIDE_BY_SIDE) -n $$(nproc) --timeout 7200 tests/sim 2>&1); \
+		status=$$?; printf '\n%s\n' "$$output"; exit $$status
 
 test-release: $(READY)  ## the long tests and SEEDS=5000 new seeds, in hours; goes on where it was interrupted
 	@$(TESTING) $(BIN)/python -m tests.release $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(ARGS)

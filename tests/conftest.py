@@ -37,6 +37,8 @@ SEARCH_SECONDS = 1800              # for a test whose recorded seed has lost its
 ONE_BY_ONE = ("sim", "soak", "release", "upgrade")
 # The share of the run over which the tests of a folder are spread, if not all of it.
 SPREAD = {"soak": 0.5, "tidy": 0.5, "e2e": 0.75, "property": 0.9, "fuzz": 0.9, "sim": 0.9}
+# Files that take minutes, and would begin late by their names, with the share of the run at which they begin.
+EARLIER = {"tests/e2e/tools/test_table.py": 0.3}
 
 # How long an example takes says more about a busy machine than about the code. Every run has the same
 # examples; `--hypothesis-profile explore` draws new ones.
@@ -79,7 +81,7 @@ def pytest_collection():
 def pytest_collection_modifyitems(config, items):
     searching = [item for item in items if folder_of(item) == "sim" and "search" in item.fixturenames]
     for item in searching:
-        item.add_marker(pytest.mark.timeout(SEARCH_SECONDS))
+        item.add_marker(pytest.mark.timeout(max(SEARCH_SECONDS, config.option.timeout or 0)))
     if config.option.refresh_seeds:
         items[:] = searching
     if config.option.level:
@@ -92,7 +94,7 @@ def pytest_collection_modifyitems(config, items):
         if folder_of(item) not in ONE_BY_ONE:
             item.add_marker(pytest.mark.xdist_group(group_of(item)))
     places = {group: SPREAD.get(folder, 1) * number / len(groups)
-              for folder, groups in folders.items() for number, group in enumerate(groups)}
+              for folder, groups in folders.items() for number, group in enumerate(groups)} | EARLIER
     items.sort(key=lambda item: (places[group_of(item)], folder_of(item)))
 
 

@@ -1,13 +1,17 @@
 """Earlier releases, built from the repository's history, and nodes that can run them or today's code.
 
 `python -m tests.upgrade.releases` builds them, so that tests which run side by side find them ready.
+A release never changes, so its build is kept in the user's cache, where all clones find it.
 """
 
 import fcntl
+import hashlib
 import os
 import subprocess
 import sys
+from contextlib import suppress
 from functools import cache
+from importlib import metadata
 from pathlib import Path
 
 import pytest
@@ -22,7 +26,7 @@ COMMITS = {version: commit for commit, version in VERSIONS.items()}
 BEFORE = VERSIONS[RELEASES[-1]]
 # The tests of what waits for cluster version 3 need the last release that cannot read it.
 BEFORE_VERSION_3 = "0.3.0"
-FOLDER = ROOT / "build" / "releases"
+COMPILER_VARIABLES = ("CC", "CFLAGS", "CPPFLAGS", "LDFLAGS", "LDSHARED")
 UNOPTIMIZED = Path(__file__).with_name("unoptimized")
 
 
@@ -36,10 +40,24 @@ def checkout_of(release):
     """Return the folder of a release. The first call compiles it."""
     if not is_in_history(release):
         pytest.skip(f"release {release} is built from commit {COMMITS[release]}: git fetch --unshallow")
-    FOLDER.mkdir(parents=True, exist_ok=True)
-    with open(FOLDER / f"{release}.lock", "w") as lock:
+    folder = builds_folder()
+    folder.mkdir(parents=True, exist_ok=True)
+    with open(folder / f"{release}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)   # several workers of a test run may ask at once
-        return tree(FOLDER, COMMITS[release], build_environment(release))
+        return tree(folder, COMMITS[release], build_environment(release))
+
+
+def builds_folder():
+    """Return the folder for builds with this Python, this Cython and these flags. It lies in the clone if the
+    user's cache cannot be written."""
+    tools = [sys.version, metadata.version("Cython"), *map(os.environ.get, COMPILER_VARIABLES)]
+    name = hashlib.sha256(repr(tools).encode()).hexdigest()[:12]
+    with suppress(OSError, RuntimeError):  # the latter for a user without a home
+        shared = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "resp-kv", "releases")
+        shared.mkdir(parents=True, exist_ok=True)
+        if os.access(shared, os.W_OK):
+            return shared.resolve() / name
+    return ROOT / "build" / "releases" / name
 
 
 def build_environment(release):

@@ -341,8 +341,10 @@ cdef class RoutedJob(Task):
         self.gathers = type(job) is not Job and job.gathers
         self.is_impatient, self.is_noted = job.of_many or spans, job.taker is not NOBODY
         self.reads_committed = self.is_noted or (job.row is not None and job.row.name == "kv.hpurge")
-        if self.is_noted and self.leader is not None and self.coordinator.roster.farthest_ms:
-            # A pop waits for the commit of the push before it. If pops go first, one wait serves them all.
+        if self.coordinator.roster.farthest_ms and leader is not None and (
+                self.is_noted or leader.log.is_local):
+            # A pop waits for the commit of the push before it, and a command of the local log for that of
+            # the other log. If they go first, one wait serves them all.
             self.waited_ms = max(self.waited_ms, levels.write_timeout_ms)
         self.pair_bytes_max = (<Shared?>self.router.shared).pair_bytes_max
         self.siblings_max = self.router.siblings_max

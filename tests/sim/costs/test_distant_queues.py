@@ -37,6 +37,16 @@ def test_scripts_that_find_new_keys_outlast_their_queue(level):
         assert set(replies.values()) == set(range(1, len(clients) + 1))
 
 
+def test_commands_of_two_logs_do_not_take_a_distant_commit_each():
+    with simulated("aabb", 300) as cluster:
+        leader = cluster.replicas_of("k")[0]
+        clients = [connect(cluster, leader, level, level) for level in ("QUORUM", "LOCAL_QUORUM") * 20]
+        cluster.load(clients[:2], lambda _: [("INCR", "{k}warm")], 2000, 100)
+        replies = ask_in_turn(cluster, clients, ("INCR", "k"), 30)
+        cluster.wait_ms(8 * 300)
+        assert set(replies.values()) == set(range(1, len(clients) + 1))
+
+
 @pytest.mark.parametrize(("pop", "push", "round_trips"), [
     (("BLPOP", "k", 0), [("RPUSH", "k", *range(20))], 6),
     (("BLPOP", "k", 0), [("RPUSH", "k", *range(1000))], 6),

@@ -2,8 +2,14 @@
 
 It is the scenario `waiting` in two data centres of three replicas. Clients wait at QUORUM, and two of three
 pushes go through the log of their data centre. All pops still share one log, so all checkers hold.
+
+Its collections stay small. One that a local push makes large is written anew, which brings back what the other
+log has just popped (docs/internals/merging.md).
 """
 
+from unittest.mock import patch
+
+from cluster.atomic import view
 from cluster.quorum.levels import LOCAL_QUORUM
 from tests.sim.clock import stream
 from tests.sim.waiting.node import BlockingNode
@@ -31,3 +37,6 @@ class PushingNode(BlockingNode):
 
 class LocalPushWorld(WaitingWorld):
     node_class = PushingNode
+
+    def watching(self):
+        return patch.multiple(view, PACKED_ITEMS_MAX=1 << 12, PACKED_BYTES_MAX=1 << 18)

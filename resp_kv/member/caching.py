@@ -131,7 +131,7 @@ class Caching(PeerProtocol):
                  else (hlc, deadline_ms, stored[DATABASE_AT], KEY, named_in(stored))
                  for stored, (hlc, deadline_ms) in touched.items()]
         self.send(self.listeners(), NOTES, notes)
-        self.take_notes(notes)
+        self.take_notes(self.roster.me, notes)
 
     def send(self, members: list[int], kind: bytes, changes: list[Change]) -> None:
         last: list[Change] = []
@@ -168,7 +168,7 @@ class Caching(PeerProtocol):
         if kind == ANNOUNCED:
             self.take_announced(list(decode(body)), None)
         elif kind == NOTES:
-            self.take_notes(list(decode(body)))
+            self.take_notes(member, list(decode(body)))
         else:
             self.tracking.flushed()
 
@@ -184,18 +184,21 @@ class Caching(PeerProtocol):
             if form == KEY:
                 self.tracking.changed(key, writer)
 
-    def take_notes(self, notes: list[Change]) -> None:
+    def take_notes(self, member: int, notes: list[Change]) -> None:
         """A note without a timestamp is of a version that nobody announces."""
         if not self.is_wanted:
             return
         has_weak_readers = self.tracking.has_weak_readers()
         are_tracked = self.registrations.covers_all(notes)
         has_fallbacks = self.has_fallbacks
+        expired = self.observers.expiry_votes.copies
         late_hlc = first_timestamp(self.clock.now_ms - self.clock.drift_ms_max)
         for hlc, deadline_ms, database, form, key in notes:
             if not (are_tracked or form == DATABASE or self.registrations.covers(stored_key(database, key))):
                 continue                   # its announcement has been withheld
             name = database, None if form == DATABASE else key
+            if expired.awaited and hlc and is_whole(database):
+                expired.withdraw(member, *name, hlc, deadline_ms)
             may_wait = hlc > (0 if not has_fallbacks or is_whole(database) else late_hlc)
             if has_weak_readers or not may_wait:
                 self.invalidate(name, weak_readers_only=may_wait)

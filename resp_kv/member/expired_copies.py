@@ -7,13 +7,19 @@ replicas have voted (expiry_votes.py), and this node's clock has reached the dea
 A replica that is frozen or lacks the key is awaited only briefly. If it votes later, clients are told again.
 So the estimate of the other clocks only saves invalidations, and no copy depends on it.
 
+A distant replica may reach a deadline while the write that has replaced it is still on its way. Its note of
+that write (caching.py) *withdraws* its vote, as if the write had come in time, and only the write is told.
+
 A clock that is set back shows expired keys again. All keys count as changed when it has caught up.
 """
 
 from functools import partial
 from typing import Any
 
+from cluster.placement.keys import stored_key
 from cluster.timing import timers
+from cluster.versions.hlc import wall_ms
+from resp_kv.messages.observers import DATABASE_AT
 
 Expiry = tuple[bytes, int]     # stored key, deadline_ms
 
@@ -30,7 +36,7 @@ class ExpiredCopies:
         self.coordinator = coordinator
         self.clock = coordinator.clock
         self.env = coordinator.env
-        self.awaited: set[Expiry] = set()
+        self.awaited: dict[bytes, dict[int, int]] = {}         # stored key -> {deadline_ms: voters as bits}
         self.latest_ms = 0                 # the latest deadline that this node has taken for passed
         self.checked_ms = 0                # its time at the last `check_clock`
         self.offset_ms = 0                 # how far that was ahead of the monotonic clock
@@ -47,17 +53,42 @@ class ExpiredCopies:
 
     def await_votes(self, member: int, expired: list[Expiry]) -> None:
         """A member has voted for these keys, and some living replica has not."""
-        if new := [expiry for expiry in expired if expiry not in self.awaited]:
-            self.awaited.update(new)
+        new = []
+        for stored, deadline_ms in expired:
+            voters = self.awaited.setdefault(stored, {})
+            if deadline_ms not in voters:
+                new.append((stored, deadline_ms))
+            voters[deadline_ms] = voters.get(deadline_ms, 0) | 1 << member
+        if new:
             wait_ms = self.env.timers.anywhere(timers.EXPIRY_AGREED) + min(self.lead_ms(member), LEAD_MS_MAX)
             self.env.call_later(wait_ms, partial(self.give_up, new))
 
+    def withdraw(self, member: int, database: int, key: bytes | None, hlc: int, new_deadline_ms: int) -> None:
+        """A member has stored a logged write of a key, or with None the flush of a physical database."""
+        written = [stored_key(database, key)] if key is not None else [
+            stored for stored in self.awaited if stored[DATABASE_AT] == database]
+        for stored in written:
+            voters = self.awaited.get(stored, {})
+            for deadline_ms in voters:
+                if wall_ms(hlc) < deadline_ms and deadline_ms != new_deadline_ms:
+                    voters[deadline_ms] &= ~(1 << member)
+
     def give_up(self, expired: list[Expiry]) -> None:
-        self.invalidate([expiry for expiry in expired if expiry in self.awaited])
+        self.invalidate([expiry for expiry in expired if self.end_wait(*expiry)])
+
+    def end_wait(self, stored: bytes, deadline_ms: int) -> int:
+        """Return the members whose votes have waited, and still hold."""
+        if stored not in self.awaited:
+            return 0
+        members = self.awaited[stored].pop(deadline_ms, 0)
+        if not self.awaited[stored]:
+            del self.awaited[stored]
+        return members
 
     def invalidate(self, expired: list[Expiry]) -> None:
         """Tell the clients as soon as this node's clock agrees. A clock that is far off is not waited for."""
-        self.awaited.difference_update(expired)
+        for expiry in expired:
+            self.end_wait(*expiry)
         if not self.is_needed(expired):
             return
         due, early = [], []

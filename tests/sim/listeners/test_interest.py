@@ -250,3 +250,21 @@ def test_a_copy_is_invalidated_after_all_its_replicas_have_changed(canary):
         cluster.connect(heir).call("SET", "k", "1")
         cluster.wait_ms(50)
         assert client.messages == ([] if canary else [K_CHANGED])
+
+
+@pytest.mark.parametrize("dcs", ["aab", "aaabb"])
+def test_a_deadline_that_only_distant_replicas_reach_invalidates_nothing(dcs):
+    with simulated(dcs, 200) as cluster:
+        cluster.moves.wish((tuple(range(len(dcs))),) * cluster.partitions)
+        cluster.wait_until(lambda: cluster.replicas_of("k", 1)[0] == 0 and cluster.moves.is_settled())
+        writer = client_at(cluster, 0, ("INCR", "k"), database=1)
+        clients = [client_at(cluster, node, (*TRACK, "BCAST")) for node in (0, len(dcs) - 1)]
+        for command, told in [(("SET", "k", 2), [K_CHANGED]), (("PERSIST", "k"), [K_CHANGED]),
+                              (("INCR", "k"), [K_CHANGED] * 2), (("FLUSHDB",), [ALL_CHANGED])]:
+            writer.call("SET", "k", 1, "PX", 1000)
+            cluster.wait_ms(985)
+            for client in clients:
+                client.messages.clear()
+            writer.call(*command)
+            cluster.wait_ms(1000)
+            assert [client.messages for client in clients] == [told] * 2, command

@@ -43,6 +43,10 @@ cdef class Environment:
         """The monotonic clock at this moment, not of the turn; it goes on while the machine sleeps."""
         return self.monotonic_ms
 
+    def hardware_us(self):
+        """A clock in microseconds that no time service slews. It may stand still while the machine sleeps."""
+        return self.monotonic_ms * 1000
+
     def busy_share(self):
         """The part of the time since it was asked last in which this node's loop worked or wanted to."""
         return 0.0

@@ -1,7 +1,8 @@
 """Messages to the clients of other nodes: PUBLISH reaches whoever listens anywhere in the cluster.
 
     L   flags: what kinds of channels clients of the sender listen to; at once when that grows, and again.
-        With HEARD it is the answer, which repeats them.
+        With HEARD it is the answer, which repeats them. annotation: the sender's hardware clock
+        (interest/lateness.py), which is 0 before release 0.5.0.
     B   flags: the kind, key: the channel, body: the message. It goes to the nodes that listen to that channel
         (interest/outbox.py).
 
@@ -121,9 +122,12 @@ class Relay(PeerProtocol):
         """It is repeated until the member answers, or has no connection."""
         self.known_to[member] = 0
         self.told_ms[member] = self.local.env.monotonic_ms
-        frame = frame_of("L", flags=self.told | self.all_kinds_wanted())
+        frame = self.listening_frame(self.told | self.all_kinds_wanted())
         if not self.send(member, frame) and not self.local.is_connected(member):
             del self.known_to[member]
+
+    def listening_frame(self, flags, body=b""):
+        return frame_of("L", b"", body, flags=flags, annotation=self.local.env.hardware_us())
 
     def greet(self, member):
         self.repeat_all(member)
@@ -140,6 +144,8 @@ class Relay(PeerProtocol):
 
     def heard_listening(self, member, _letter, header, _key, body):
         flags = header["flags"]
+        if sent_us := header.get("annotation"):
+            self.outbox.lateness.measure(member, sent_us, self.local.env.hardware_us())
         if flags & HEARD:
             self.known_to[member] = flags
             for protocol in self.protocols:
@@ -152,7 +158,7 @@ class Relay(PeerProtocol):
         self.note_listeners()
         self.repeat_all(member)            # it may have been no member when it was greeted
         answer = b"".join([protocol.confirmation(new_kinds) for protocol in self.protocols])
-        self.send(member, frame_of("L", b"", answer, flags=flags | HEARD))
+        self.send(member, self.listening_frame(flags | HEARD, answer))
 
     def on_member_lost(self, member):
         self.listening.pop(member, None)

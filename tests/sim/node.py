@@ -148,6 +148,9 @@ class Node(Environment, membership.Events):
     def steady_ms(self):
         return int(self.loop.now_ms * self.machine.pace)
 
+    def hardware_us(self):
+        return int(self.loop.now_us * (1 + self.machine.drift)) + self.number * 10**9
+
     def load_soon(self):
         if not self.loading:
             self.loading = True

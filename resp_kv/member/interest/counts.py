@@ -7,7 +7,8 @@ that does not fit into its connection goes on at the next tick.
     B   with INTEREST_KIND (relay.py), body: RESP arrays of a letter for the kind, the name, the count, and
         the sender's time at which the name got its first listener
         key FIRST, MORE, LAST or ALL: these parts of a listing, or all of it
-        key of digits: changes, whose confirmations wait for the receiver for at least so many milliseconds
+        key of two numbers, with a space between them: changes. Their confirmations wait for the receiver for
+        at least the first, in milliseconds. The second is the sender's hardware clock (lateness.py)
     B   with COUNT_KIND, below cluster version 4: the same without times. The key ALL begins a listing
         key ASK, in any version: send a listing
 """
@@ -90,7 +91,7 @@ class SharedCounts(PeerProtocol):
                 continue
             if (patience_ms := self.local.calls.patience_ms(member)) != last_ms:
                 last_ms = patience_ms
-                key = b"%d" % patience_ms if self.has_times else b""
+                key = b"%d %d" % (patience_ms, self.local.env.hardware_us()) if self.has_times else b""
                 frames = [self.frame_for(key, body) for body in bodies]
             for frame in frames:
                 if not self.local.relay.send(member, frame):
@@ -169,16 +170,17 @@ class SharedCounts(PeerProtocol):
 
     def heard_interest(self, member: int, key: bytes, body: bytes) -> None:
         lines = decoded(body, has_times=True)
+        patience_ms, _, sent_us = key.partition(b" ")
         if key in (FIRST, ALL):
             self.listed.add(member)
             self.unlisted[member] = set(self.audience.topics_of(member))
-        elif key not in (MORE, LAST) and not key.isdigit():
+        elif not (patience_ms.isdigit() and sent_us.isdigit()) and key not in (MORE, LAST):
             raise BadFrame("damaged counts of listeners")
         if member not in self.listed:
             return
         began_ms = self.take(member, lines)
-        if key.isdigit():
-            self.outbox.note_changes(member, began_ms, int(key))
+        if sent_us:
+            self.outbox.note_changes(member, began_ms, int(patience_ms), int(sent_us))
         elif member in self.unlisted:
             self.unlisted[member].difference_update([line[:2] for line in lines])
             self.outbox.note_listed(member, began_ms, is_last=key in (LAST, ALL))

@@ -12,18 +12,24 @@ confirmation waits, so without a fault no subscriber gets a message from before 
 Some clients await no confirmation. So if the news is held up, as by a lost packet, this node sends what it
 has published since the news was due. It tells that moment by its estimate of the other node's clock.
 
+A shorter delay is common on a busy machine, and is measured more exactly (lateness.py). Then only a *reply*
+is made up for: messages that no node wanted, on a channel that was quiet until the news was due. Those of a
+busy channel would too often come behind later ones of other channels, and its next message is soon there.
+
 A member is served *by kind*, and gets all messages if it has any subscriber, until both have cluster version
 4. All members are for a moment after this node has stalled, when their news may lie unread in its sockets.
 
 Sets of members are integers here, with a bit for each.
 """
 
+from collections.abc import Iterable
 from itertools import takewhile
 from typing import Any
 
 from cluster.placement.cluster_version import MESSAGES_BY_INTEREST
 from cluster.placement.document import Document
 from cluster.timing import timers
+from resp_kv.member.interest.lateness import Lateness
 from resp_kv.member.interest.sending import Outgoing, Sender
 from resp_kv.member.protocol import PeerProtocol
 from resp_kv.messages.channels import EXPIRED_KIND, PATTERN, PLAIN, Topic
@@ -41,6 +47,7 @@ class Outbox(Sender, PeerProtocol):
     def __init__(self, local: Any) -> None:
         super().__init__(local)
         self.known = 0
+        self.lateness = Lateness()
         self.stalled_ms = self.env.steady_ms() + STALL_MS
         self.settled: dict[int, int] = {}              # member -> the last message before its last news
         self.newest_ms: dict[int, int] = {}            # member -> the time of its last subscription by then
@@ -54,15 +61,25 @@ class Outbox(Sender, PeerProtocol):
         self.by_kind |= 1 << member
         self.known &= ~(1 << member)
 
-    def note_changes(self, member: int, began_ms: dict[Topic, int], patience_ms: int) -> None:
+    def note_changes(self, member: int, began_ms: dict[Topic, int], patience_ms: int, sent_us: int) -> None:
         """A member has new subscriptions, whose confirmations wait for this node for so long."""
         if began_ms:
             now_ms = self.local.coordinator.clock.now_ms
             ahead_ms = self.local.cluster_node.timekeeper.ahead_ms(member, now_ms, self.env.monotonic_ms)
-            if now_ms + ahead_ms - min(began_ms.values()) > self.env.timers.of(timers.NEWS, member):
+            usual_ms = self.env.timers.of(timers.NEWS, member)
+            self.note_replies(member, began_ms, sent_us, usual_ms)
+            if now_ms + ahead_ms - min(began_ms.values()) > usual_ms:
                 patience_ms = min(patience_ms, SKEW_MS - ahead_ms + 1)     # one more for rounding
             self.note_late(member, began_ms, patience_ms, 0)
         self.settled[member] = self.number
+
+    def note_replies(self, member: int, topics: Iterable[Topic], sent_us: int, late_ms_max: int) -> None:
+        now_us = self.env.hardware_us()
+        late_us = self.lateness.measure(member, sent_us, now_us)
+        for topic in topics:
+            series = self.unwanted.pop(topic, None)
+            if series is not None and now_us - series.at_us < min(late_us, late_ms_max * 1000):
+                self.owe(member, topic, series.at_ms - 1, series.number - 1)
 
     def note_listed(self, member: int, began_ms: dict[Topic, int], *, is_last: bool) -> None:
         """A member lists subscriptions that this node has never known, or has forgotten with a connection."""
@@ -86,9 +103,12 @@ class Outbox(Sender, PeerProtocol):
         last_ms = self.kept[-1].at_ms - offset_ms
         for topic, at_ms in began_ms.items():
             if at_ms < last_ms:
-                if not self.late:
-                    self.env.call_later(0, self.send_late)
-                self.late.setdefault(member, {})[topic] = at_ms + offset_ms, number
+                self.owe(member, topic, at_ms + offset_ms, number)
+
+    def owe(self, member: int, topic: Topic, after_ms: int, after_number: int) -> None:
+        if not self.late:
+            self.env.call_later(0, self.send_late)
+        self.late.setdefault(member, {})[topic] = after_ms, after_number
 
     def send_late(self, without: int = -1) -> None:
         """Send what late news has asked for. That of `without` only joins its other unsent messages."""
@@ -135,6 +155,9 @@ class Outbox(Sender, PeerProtocol):
         self.send_late(without=member)
         for message in self.take_unsent(member):
             self.send_to([member], message)
+
+    def on_link_lost(self, member: int) -> None:
+        self.lateness.forget(member)
 
     def on_member_lost(self, member: int) -> None:
         """It may return as another process, so its next listing decides what it is owed."""

@@ -14,6 +14,11 @@ class Outgoing:
     at_ms: int
     number: int
 
+class Series:
+    at_us: int
+    at_ms: int
+    number: int
+
 class Sender:
     local: Any
     env: Any
@@ -25,6 +30,7 @@ class Sender:
     number: int
     kept_bytes: int
     late: dict[int, dict[Topic, tuple[int, int]]]
+    unwanted: dict[Topic, Series]
     def __init__(self, local: Any) -> None: ...
     def send(self, topics: Sequence[Topic], kind: int, key: bytes, body: _Body, size: int) -> int: ...
     def receivers_of(self, topics: Sequence[Topic], now_ms: int) -> int: ...

@@ -7,11 +7,12 @@ from collections import deque
 
 from cluster.bus.wire import frame_of
 from resp_kv.messages.audience import members_in
-from resp_kv.messages.channels import PATTERN, PLAIN, PLAIN_KIND, SHARD_KIND
+from resp_kv.messages.channels import KEY_EVENT_KIND, PATTERN, PLAIN, PLAIN_KIND, SHARD_KIND
 
 cdef enum:
     KEPT_BYTES_MAX = 4 << 20           # the last message is kept, whatever its size
     OVERHEAD_BYTES = 400               # of a kept message
+    PAUSE_MS = 100                     # after which a channel's messages count as a new series
 
 
 @cython.final
@@ -22,9 +23,18 @@ cdef class Outgoing:
     cdef object key
     cdef object body                   # bytes, or a function that makes them for a member
     cdef Py_ssize_t size
+    cdef bint is_in_series
     cdef public object receivers
     cdef public object unsent          # those of them to which there has been no connection
     cdef readonly int64_t at_ms, number
+
+
+@cython.final
+cdef class Series:
+    """The last messages of a channel that went to no node. The times and `number` are those of the first."""
+
+    cdef readonly int64_t at_us, at_ms, number
+    cdef Outgoing last
 
 
 cdef class Sender:
@@ -40,6 +50,7 @@ cdef class Sender:
     cdef readonly Py_ssize_t kept_bytes
     cdef dict gaps                     # after a stall: topic -> the members that lack a kept message of it
     cdef public dict late              # member -> {topic: after which time and number it is owed messages}
+    cdef readonly dict unwanted        # topic -> Series
 
     def __init__(self, local):
         self.local = local
@@ -49,6 +60,7 @@ cdef class Sender:
         self.by_kind = 0
         self.kept = deque()
         self.late = {}
+        self.unwanted = {}
 
     def send(self, topics, kind, key, body, Py_ssize_t size):
         """Send a frame where clients listen to any of these channels, and return those members."""
@@ -59,7 +71,22 @@ cdef class Sender:
                                           self.receivers_of(topics, now_ms))
         if message.receivers:
             self.send_to(members_in(message.receivers), message)
+        elif kind != KEY_EVENT_KIND:
+            self.note_unwanted(message)
         return message.receivers
+
+    cdef note_unwanted(self, Outgoing message):
+        cdef Series series
+        for topic in message.topics:
+            series = self.unwanted.get(topic)
+            if series is None or message.at_ms - series.last.at_ms > PAUSE_MS:
+                series = Series.__new__(Series)
+                series.at_us = self.env.hardware_us()
+                series.at_ms = message.at_ms
+                series.number = message.number
+                self.unwanted[topic] = series
+            series.last = message
+            message.is_in_series = True
 
     cpdef object receivers_of(self, topics, int64_t now_ms):
         cdef object receivers = 0, wanted = 0
@@ -119,10 +146,19 @@ cdef class Sender:
         message.at_ms = now_ms
         self.kept_bytes += message.size
         while self.kept_bytes > KEPT_BYTES_MAX and self.kept:
-            self.kept_bytes -= (<Outgoing>self.kept.popleft()).size
+            self.forget_first()
         self.kept.append(message)
         return message
 
     def forget_before(self, int64_t at_ms):
         while self.kept and (<Outgoing>self.kept[0]).at_ms < at_ms:
-            self.kept_bytes -= (<Outgoing>self.kept.popleft()).size
+            self.forget_first()
+
+    cdef forget_first(self):
+        cdef Outgoing message = self.kept.popleft()
+        cdef Series series
+        self.kept_bytes -= message.size
+        for topic in message.topics if message.is_in_series else ():
+            series = self.unwanted.get(topic)
+            if series is not None and series.last is message:
+                del self.unwanted[topic]

@@ -1,6 +1,6 @@
 """The environment of the cluster code on a real node: sockets of the driver, timers of the loop."""
 
-from time import thread_time_ns
+from time import CLOCK_MONOTONIC_RAW, clock_gettime_ns, thread_time_ns
 
 from cluster.bus.wire cimport ACKNOWLEDGE
 from resp_kv.node.traffic cimport boot_ms
@@ -43,6 +43,9 @@ cdef class ShellEnvironment(Environment):
 
     cpdef uint64_t steady_ms(self):
         return boot_ms()
+
+    def hardware_us(self):
+        return clock_gettime_ns(CLOCK_MONOTONIC_RAW) // 1000
 
     def busy_share(self):
         return self.busy_time.share()

@@ -147,9 +147,11 @@ def test_a_channel_for_each_request_leaves_nothing_behind(cluster):
         receiver.counts.tell_changes()
         sender.publish(b"reply%d" % number, result)
         receiver.channels.leave(client)
+        sender.publish(b"abandoned%d" % number, b"")
         assert client.heard == [result] and sender.outbox.kept_bytes <= 4 << 20
     cluster.tick(outbox.KEPT_MS + 1)
     assert not (sender.outbox.kept or sender.channels.elsewhere.holders[PLAIN] or receiver.counts.began_ms)
+    assert not sender.outbox.unwanted
 
 
 def test_a_new_connection_repeats_nothing_from_before_a_subscription(cluster):

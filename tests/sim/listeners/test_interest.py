@@ -109,6 +109,30 @@ def test_a_stalled_connection_loses_no_message_of_a_client_that_awaits_no_confir
         assert texts(client) == [b"after"]
 
 
+@pytest.mark.parametrize("publishing", [
+    lambda *words: [("PUBLISH", *words)],
+    lambda *words: [("MULTI",), ("SET", "k", 1), ("PUBLISH", *words), ("EXEC",)]], ids=["plain", "celery"])
+def test_a_reply_that_overtakes_the_news_of_its_subscription_arrives_and_no_earlier_message(publishing):
+    with simulated("aaa", break_ms=(60_000, 60_000), offset_ms=100) as cluster:
+        leader, node, _ = cluster.replicas_of("k", 1)
+        client = client_at(cluster, node, ("SUBSCRIBE", "old"))
+        publisher = client_at(cluster, leader, ("INCR", "k"), database=1)
+        for idle_ms in (0, 20_000):
+            cluster.wait_ms(idle_ms)
+            publisher.call("INCR", "k")
+            cluster.network.block([(node, leader)], 1)
+            for channel in ("past", "stream"):
+                publisher.pipeline(*publishing(channel, "before"))
+            client.ask([("SUBSCRIBE", channel) for channel in ("past", "stream", "result")], None)
+            cluster.wait_ms(2)
+            for channel in ("stream", "old", "result"):
+                publisher.pipeline(*publishing(channel, channel))
+            cluster.network.block([(node, leader)], -1)
+            cluster.wait_ms(20)
+            client.pipeline(*[("UNSUBSCRIBE", channel) for channel in ("past", "stream", "result")])
+        assert texts(client) == [b"old", b"result"] * 2
+
+
 def test_a_restarted_node_publishes_and_subscribes_before_it_has_met_the_others():
     with simulated("abc", 300) as cluster:
         old = client_at(cluster, 0, ("SUBSCRIBE", "c"))

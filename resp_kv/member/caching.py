@@ -27,18 +27,23 @@ A key that expires is changed by nobody. Its replicas tell of that separately (e
 """
 
 from collections import deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from functools import partial
-from struct import Struct
 from typing import Any
 
-from cluster.bus.wire import BadFrame
 from cluster.placement.databases import is_whole
 from cluster.placement.keys import named_in, stored_key
 from cluster.quorum.levels import QUORUM
 from cluster.storage.changed_keys import EVERYTHING
 from cluster.timing import timers
 from cluster.versions.hlc import first_timestamp, wall_ms
+from resp_kv.member.interest.bodies import (
+    DATABASE,
+    KEY,
+    SILENT_KEY,
+    decoded_changes,
+    encoded_changes,
+)
 from resp_kv.member.interest.registry import Registry
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
 from resp_kv.messages.channels import CACHED_KIND
@@ -46,11 +51,8 @@ from resp_kv.messages.observers import DATABASE_AT
 from resp_kv.messages.reports import CHANGED, FLUSHED, REWRITTEN, Line
 
 ALL, NOTES, ANNOUNCED = b"all", b"notes", b"announced"
-HEADER = Struct("<QQBBI")
-KEY, SILENT_KEY, DATABASE = range(3)       # forms. A SILENT_KEY was stored anew, but looks as it did before
 DISTANT_CHECKS = 8
 COVERED_MAX = 50_000                       # keys of one generation; two are remembered
-FRAME_BYTES = 1 << 20
 ANY_DEADLINE = -1
 
 Name = tuple[int, bytes | None]            # physical database and key; None stands for a flush
@@ -109,8 +111,11 @@ class Caching(PeerProtocol):
         """Announce the changes in a report to all nodes but its `origin`, which is -1 for this one. Return
         the stamp that covers them: the present one, unless it is given."""
         stamp = stamp or self.clock.last
+        members = [member for member in self.listeners() if member != origin]
+        if not members and origin < 0:
+            return stamp
         changes = [change for line in lines for change in changes_in(line, stamp)]
-        self.send([member for member in self.listeners() if member != origin], ANNOUNCED, changes)
+        self.send(members, ANNOUNCED, changes)
         if origin >= 0:
             self.take_announced(changes, None)
         return stamp
@@ -134,20 +139,23 @@ class Caching(PeerProtocol):
         self.take_notes(self.roster.me, notes)
 
     def send(self, members: list[int], kind: bytes, changes: list[Change]) -> None:
+        if not members:
+            return
         last: list[Change] = []
         bodies: list[bytes] = []
         for member, wanted in self.shares_of(members, changes).items():
             if wanted != last:
-                last, bodies = wanted, list(encode(wanted))
-            frames = [(ALL, b"")] if kind == ALL or member in self.owed else [(kind, body) for body in bodies]
-            if all(self.relay.send_one(member, CACHED_KIND, *frame) for frame in frames):
-                self.owed.discard(member)
-            else:
-                self.owed.add(member)
+                last, bodies = wanted, encoded_changes(wanted)
+            key = ALL if member in self.owed else kind
+            self.owed.discard(member)
+            for body in [b""] if key == ALL else bodies:
+                if not self.relay.send_one(member, CACHED_KIND, key, body):
+                    self.owed.add(member)
+                    break
 
     def shares_of(self, members: list[int], changes: list[Change]) -> dict[int, list[Change]]:
         """Return the changes that each of the members is to hear of."""
-        if not (members and self.roster.plans) or self.registry.want_all(members, changes):
+        if not self.roster.plans or self.registry.want_all(members, changes):
             return dict.fromkeys(members, changes)
         shares: dict[int, list[Change]] = {member: [] for member in members}
         for change in changes:
@@ -166,9 +174,9 @@ class Caching(PeerProtocol):
     def heard(self, member: int, kind: bytes, body: bytes) -> None:
         """Raises BadFrame."""
         if kind == ANNOUNCED:
-            self.take_announced(list(decode(body)), None)
+            self.take_announced(decoded_changes(body), None)
         elif kind == NOTES:
-            self.take_notes(member, list(decode(body)))
+            self.take_notes(member, decoded_changes(body))
         else:
             self.tracking.flushed()
 
@@ -177,8 +185,10 @@ class Caching(PeerProtocol):
         self.take_announced(changes_in(line, stamp), writer)
 
     def take_announced(self, changes: list[Change], writer: Any) -> None:
-        if any(form == DATABASE for _, _, _, form, _ in changes):
-            self.tracking.flushed()
+        for _, _, _, form, _ in changes:
+            if form == DATABASE:
+                self.tracking.flushed()
+                break
         for stamp, _, database, form, key in changes:
             self.cover((database, None if form == DATABASE else key), stamp, ANY_DEADLINE)
             if form == KEY:
@@ -188,11 +198,12 @@ class Caching(PeerProtocol):
         """A note without a timestamp is of a version that nobody announces."""
         if not self.is_wanted:
             return
-        has_weak_readers = self.tracking.has_weak_readers()
+        has_weak_readers = self.observers.departures.has_weak_readers()
         are_tracked = self.registrations.covers_all(notes)
         has_fallbacks = self.has_fallbacks
+        began_hlc = max(self.began_hlc.values(), default=0)
         expired = self.observers.expiry_votes.copies
-        late_hlc = first_timestamp(self.clock.now_ms - self.clock.drift_ms_max)
+        late_hlc = first_timestamp(self.clock.now_ms - self.clock.drift_ms_max) if has_fallbacks else 0
         for hlc, deadline_ms, database, form, key in notes:
             if not (are_tracked or form == DATABASE or self.registrations.covers(stored_key(database, key))):
                 continue                   # its announcement has been withheld
@@ -202,8 +213,11 @@ class Caching(PeerProtocol):
             may_wait = hlc > (0 if not has_fallbacks or is_whole(database) else late_hlc)
             if has_weak_readers or not may_wait:
                 self.invalidate(name, weak_readers_only=may_wait)
-            if may_wait and not self.is_covered(name, hlc, deadline_ms) and not self.is_old(database, hlc):
-                self.unannounced[name] = max(self.unannounced.get(name, (0, 0)), (hlc, deadline_ms))
+            if not may_wait or self.unannounced.get(name, (0, 0)) >= (hlc, deadline_ms):
+                continue
+            if not self.is_covered(name, hlc, deadline_ms) and (
+                    hlc > began_hlc or not self.is_old(database, hlc)):
+                self.unannounced[name] = hlc, deadline_ms
         self.set_timer()
 
     @property
@@ -213,7 +227,7 @@ class Caching(PeerProtocol):
 
     def is_old(self, database: int, hlc: int) -> bool:
         """Return whether a write of a whole database is from before this node began to listen."""
-        if not is_whole(database) or not self.roster.plans or hlc > max(self.began_hlc.values(), default=0):
+        if not is_whole(database) or not self.roster.plans:
             return False
         return hlc <= self.began_hlc.get(self.leader_of(database), 0)
 
@@ -231,11 +245,11 @@ class Caching(PeerProtocol):
         deadline_ms = min(deadline_ms, self.clock.now_ms + 2 * self.clock.drift_ms_max)
         self.voted_from_ms = max(self.voted_from_ms, deadline_ms)
 
-    def will_send(self, client: Any) -> None:
-        """A tracking client sends a command. A node whose clock is behind may show it a key that had expired
-        at all replicas when they began to vote. Then all keys count as changed once it has caught up."""
+    def will_send_early(self, client: Any) -> None:
+        """A tracking client sends a command before `voted_from_ms`, so it may be shown a key that had expired
+        at all replicas when they began to vote. All keys count as changed once this clock has caught up."""
         behind_ms = self.voted_from_ms - self.clock.now_ms
-        if behind_ms > 0 and client not in self.early_readers and self.has_fallbacks and (
+        if client not in self.early_readers and self.has_fallbacks and (
                 self.tracking.trackers[client].reads_weakly or not is_whole(client.keyspace.database)):
             self.early_readers.add(client)
             self.observers.node.host.call_later(behind_ms + 1, partial(self.flush_early_reader, client))
@@ -264,11 +278,11 @@ class Caching(PeerProtocol):
 
     def is_covered(self, name: Name, hlc: int, deadline_ms: int) -> bool:
         """A flush covers the keys of its database. A new deadline leaves the timestamp of a version alone."""
-        flushed_hlc, _ = self.told_of((name[0], None))
-        if hlc <= flushed_hlc and is_whole(name[0]):
-            return True
         told_hlc, told_deadline_ms = self.told_of(name)
-        return hlc < told_hlc or (hlc == told_hlc and told_deadline_ms in (ANY_DEADLINE, deadline_ms))
+        if hlc < told_hlc or (hlc == told_hlc and told_deadline_ms in (ANY_DEADLINE, deadline_ms)):
+            return True
+        flushed_hlc, _ = self.told_of((name[0], None))
+        return hlc <= flushed_hlc and is_whole(name[0])
 
     def told_of(self, name: Name) -> tuple[int, int]:
         return self.covered.get(name) or self.covered_before.get(name, (0, 0))
@@ -347,27 +361,3 @@ def changes_in(line: Line, stamp: int) -> list[Change]:
     if line[0] in (CHANGED, REWRITTEN):
         return [(stamp, 0, int(line[2]), KEY if line[0] == CHANGED else SILENT_KEY, line[3])]
     return [(stamp, 0, int(database), DATABASE, b"") for database in line[2:]]
-
-
-def encode(changes: list[Change]) -> Iterator[bytes]:
-    """Yield the bodies of as many frames as the changes need."""
-    body = bytearray()
-    for hlc, deadline_ms, database, form, key in changes:
-        body += HEADER.pack(hlc, deadline_ms, database, form, len(key)) + key
-        if len(body) >= FRAME_BYTES:
-            yield bytes(body)
-            body.clear()
-    if body:
-        yield bytes(body)
-
-
-def decode(body: bytes) -> Iterator[Change]:
-    at = 0
-    while at < len(body):
-        if at + HEADER.size > len(body):
-            raise BadFrame("damaged names of keys")
-        hlc, deadline_ms, database, form, size = HEADER.unpack_from(body, at)
-        at += HEADER.size + size
-        if at > len(body) or form > DATABASE:
-            raise BadFrame("damaged names of keys")
-        yield hlc, deadline_ms, database, form, body[at - size:at]

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from cluster.bus.wire import BadFrame
+from cluster.bus.wire import BadFrame, frame_of
 from cluster.timing import timers
 from resp_kv.commands.other_nodes import is_shared
 from resp_kv.commands.portions import UNTIL_WOKEN
@@ -30,6 +30,7 @@ from resp_kv.resp.encoding import decoded_commands, encoded_commands, encoded_re
 
 CLIENT_COMMANDS = frozenset(f"client|{name}" for name in ("list", "kill", "pause", "unpause", "unblock"))
 CLIENT_IDS_A_MEMBER = 10**12
+PING, PING_REPLY = encoded_commands([[b"PING"]]), b":1\r\n"
 
 Replies = dict[int, bytes]           # member -> encoded reply
 
@@ -70,9 +71,6 @@ class PeerCalls(PeerProtocol):
     def messages(self) -> Mapping[int, MessageHandler]:
         return {CALL_KIND: self.receive}
 
-    def calls(self) -> Mapping[bytes, CallHandler]:
-        return {b"PING": lambda _member, _args: 1}
-
     # -- the caller ---------------------------------------------------------------------------
 
     @property
@@ -93,9 +91,9 @@ class PeerCalls(PeerProtocol):
     def send(self, call: Call, args: list[bytes], members: Iterable[int], timeout_ms: int) -> None:
         """`call.then` is called when the members have answered, unless `call.awaited` is empty at once."""
         self.number += 1
-        body = encoded_commands([args])
+        frame = frame_of("B", b"?%d" % self.number, encoded_commands([args]), flags=CALL_KIND)
         for member in members:
-            is_sent = self.relay.send_one(member, CALL_KIND, b"?%d" % self.number, body)
+            is_sent = self.relay.send(member, frame)
             if is_sent and timeout_ms and self.is_alive(member) and member not in self.overdue:
                 call.awaited.add(member)
         if call.awaited:
@@ -159,7 +157,7 @@ class PeerCalls(PeerProtocol):
     def on_connected(self, member: int) -> None:
         """An answer to no call tells a member that this node answers again."""
         self.overdue.discard(member)
-        if member in self.unanswered and self.relay.send_one(member, CALL_KIND, b"!0", b":1\r\n"):
+        if member in self.unanswered and self.relay.send_one(member, CALL_KIND, b"!0", PING_REPLY):
             self.unanswered.remove(member)
 
     def on_link_lost(self, member: int) -> None:
@@ -192,6 +190,8 @@ class PeerCalls(PeerProtocol):
         try:
             if key.startswith(b"!") and is_reply(body):
                 self.answered(member, int(key[1:]), body)
+            elif body == PING:
+                self.send_reply(member, int(key.removeprefix(b"?")), PING_REPLY)
             else:
                 [args], _ = decoded_commands(body)
                 self.run(member, args, partial(self.answer, member, int(key.removeprefix(b"?"))))
@@ -199,8 +199,11 @@ class PeerCalls(PeerProtocol):
             raise BadFrame(f"a damaged call: {error}") from None
 
     def answer(self, member: int, number: int, value: Any) -> None:
-        key = b"!%d" % number
-        if number and not self.relay.send_one(member, CALL_KIND, key, encoded_reply(value, False)):
+        if number:
+            self.send_reply(member, number, encoded_reply(value, False))
+
+    def send_reply(self, member: int, number: int, reply: bytes) -> None:
+        if not self.relay.send(member, frame_of("B", b"!%d" % number, reply, flags=CALL_KIND)):
             self.unanswered.add(member)
 
     def run(self, member: int, args: list[bytes], answer: Callable[[Any], None]) -> None:

@@ -22,7 +22,9 @@ class Audience:
     def heard(self, member, counts):
         """Take [(kind, name, how many, since when), ...] of a member. Return {(kind, name): since when} of
         the names that are new there."""
-        known, bit, new = self.members.setdefault(member, defaultdict(dict)), 1 << member, {}
+        if member not in self.members:
+            self.members[member] = defaultdict(dict)
+        known, bit, new = self.members[member], 1 << member, {}
         self.last_fitting = None
         for kind, name, count, began_ms in counts:
             totals, holders, before = self.totals[kind], self.holders[kind], known[kind].pop(name, 0)

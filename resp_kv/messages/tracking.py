@@ -15,7 +15,6 @@ from collections import defaultdict
 from contextlib import contextmanager
 
 from cluster.placement.keys import slot_of
-from resp_kv.messages.monitors import SCRIPTS
 
 GONE_MAX = 100                 # readers of one key that may have left, beside as many as there are clients
 IN_FLIGHT_KEYS_MAX = 10_000    # of `Tracker.reading` and `Tracker.missed`
@@ -80,9 +79,12 @@ class Tracking:
 
     def read(self, client, keys):
         for key in keys:
-            readers = self.readers.setdefault(key, {})
-            if self.keys_by_slot is not None and not readers:
-                self.keys_by_slot[slot_of(key)] += 1
+            readers = self.readers.get(key)
+            if readers is None:
+                self.readers[key] = {client.id: None}
+                if self.keys_by_slot is not None:
+                    self.keys_by_slot[slot_of(key)] += 1
+                continue
             readers[client.id] = None
             if len(readers) > GONE_MAX + 2 * len(self.clients):
                 self.readers[key] = {id: None for id in readers if id in self.clients}
@@ -112,9 +114,12 @@ class Tracking:
 
     def readers_of(self, key):
         """Return [(client, Tracker), ...] of those who are to be told of a key that they have read."""
-        clients = [self.clients.get(id) for id in self.readers.get(key, ())]
-        return [(client, tracker) for client in clients
-                if (tracker := self.trackers.get(client)) is not None and not tracker.broadcast]
+        found = []
+        for id in self.readers.get(key, ()):
+            client = self.clients.get(id)
+            if (tracker := self.trackers.get(client)) is not None and not tracker.broadcast:
+                found.append((client, tracker))
+        return found
 
     def changed(self, key, by, weak_readers_only=False):
         """Somebody has changed a key. `by` is that client if it is one of this node, else None."""
@@ -158,31 +163,6 @@ class Tracking:
                     self.read(client, list(tracker.reading))
 
     # -- commands that run at another node ----------------------------------------------------
-
-    def has_weak_readers(self):
-        return any(tracker.reads_weakly for tracker in self.trackers.values())
-
-    def will_send(self, client, commands):
-        """A client is about to send [(row, args), ...] to their replicas. It may have to try again."""
-        tracker = self.trackers[client]
-        if not client.replies.count or len(tracker.reading) > IN_FLIGHT_KEYS_MAX:
-            tracker.reading.clear()
-        if not client.replies.count:
-            tracker.missed = None
-        for row, args in commands:
-            if row.name in SCRIPTS:
-                tracker.reading.clear()
-                if tracker.remembers and tracker.missed is None:
-                    tracker.missed = set()
-                    tracker.foreseen = tracker.selected
-            elif row.is_write:
-                for key in row.keys_of(args):
-                    tracker.reading.pop(key, None)
-            elif tracker.remembers and "readonly" in row.flags:
-                keys = row.keys_of(args)
-                for key in keys:
-                    tracker.reading.setdefault(key, client.id not in self.readers.get(key, ()))
-                self.read(client, keys)
 
     @contextmanager
     def holding(self, client):

@@ -218,7 +218,7 @@ class SplitTransaction:
         observers = self.router.node.observers
         yield from observers.registrations.wait(self.client, [(one.db, one.row, one.args) for one in steps])
         if self.client.tracked:
-            observers.tracking.will_send(self.client, job.commands())
+            observers.departures.remember_reads(self.client, job.commands())
 
     def abort(self, reply: bytes | None, error: Any) -> Any:
         """Return the reply of an EXEC whose Job has not run. The connection decides how to report a Failure:

@@ -10,8 +10,9 @@ from cluster.repair import format as repair
 from cluster.standing import format as standing
 from cluster.topology import format as votes
 from cluster.topology import gathering, upgrade
-from resp_kv.member import caching, returns
 from resp_kv.member import expiry_votes as expiry
+from resp_kv.member import returns
+from resp_kv.member.interest.bodies import decoded_changes, encoded_changes
 from resp_kv.messages import channels
 from resp_kv.resp.encoding import decoded_commands, encoded_commands
 from resp_kv.sentinel import status
@@ -117,7 +118,7 @@ def of_commands(header, body):
 
 def of_message(header, body):
     if header["flags"] == channels.CACHED_KIND and body:
-        return (changes := list(caching.decode(body))), b"".join(caching.encode(changes))
+        return (changes := decoded_changes(body)), b"".join(encoded_changes(changes))
     if header["flags"] in (channels.BUNDLE_KIND, channels.COPY_KIND):
         return of_commands(header, body)
     if header["flags"] == channels.RETURNS_KIND:

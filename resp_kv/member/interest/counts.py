@@ -20,18 +20,15 @@ from typing import Any
 from cluster.bus.wire import BadFrame, frame_of
 from cluster.placement.cluster_version import MESSAGES_BY_INTEREST
 from cluster.placement.document import Document
-from resp_kv.errors import ProtocolError
+from resp_kv.member.interest.bodies import decoded_counts, encoded_counts
 from resp_kv.member.interest.outbox import MESSAGE_BYTES_MAX, Outbox
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
-from resp_kv.messages.channels import COUNT_KIND, INTEREST_KIND, PATTERN, PLAIN, SHARD, Topic
-from resp_kv.resp.encoding import decoded_commands, encoded_commands
+from resp_kv.messages.channels import COUNT_KIND, INTEREST_KIND, SHARD, Topic
 
 ASK, FIRST, MORE, LAST, ALL = b"ask", b"first", b"more", b"last", b"all"
 COUNTS_AT_ONCE, FRAME_BYTES = 1000, 1 << 20
 CHANGES_AT_ONCE = 100              # between two ticks; more wait for the next one, or for their confirmation
 SURPLUS_MAX = 10_000               # names of a listing beyond those that have listeners
-LETTERS = {PLAIN: b"c", PATTERN: b"p", SHARD: b"s"}
-KINDS = {letter: kind for kind, letter in LETTERS.items()}
 
 Count = tuple[str, bytes, int, int]        # kind, name, how many listen, and since when
 
@@ -121,9 +118,7 @@ class SharedCounts(PeerProtocol):
         return MORE if listing.has_begun else FIRST
 
     def encoded(self, topics: Iterable[Topic]) -> bytes:
-        lines = [[LETTERS[kind], name, b"%d" % self.channels.count_here(kind, name),
-                  b"%d" % self.began_ms.get((kind, name), 0)] for kind, name in topics]
-        return bytes(encoded_commands(lines if self.has_times else [line[:-1] for line in lines]))
+        return encoded_counts(topics, self.channels.listeners, self.began_ms if self.has_times else None)
 
     def frame_for(self, key: bytes, body: bytes) -> bytes:
         frame: bytes = frame_of("B", key, body, flags=INTEREST_KIND if self.has_times else COUNT_KIND)
@@ -161,7 +156,7 @@ class SharedCounts(PeerProtocol):
         if key == ASK:
             self.begin_listing(member)
             return
-        lines = decoded(body, has_times=False)
+        lines = decoded_counts(body, has_times=False)
         if key == ALL:
             self.on_member_lost(member)
             self.listed.add(member)
@@ -169,19 +164,23 @@ class SharedCounts(PeerProtocol):
         self.take(member, lines)
 
     def heard_interest(self, member: int, key: bytes, body: bytes) -> None:
-        lines = decoded(body, has_times=True)
+        lines = decoded_counts(body, has_times=True)
         patience_ms, _, sent_us = key.partition(b" ")
+        if not (patience_ms.isdigit() and sent_us.isdigit()):
+            self.heard_listing(member, key, lines)
+        elif member in self.listed:
+            self.outbox.note_changes(member, self.take(member, lines), int(patience_ms), int(sent_us))
+
+    def heard_listing(self, member: int, key: bytes, lines: list[Count]) -> None:
         if key in (FIRST, ALL):
             self.listed.add(member)
             self.unlisted[member] = set(self.audience.topics_of(member))
-        elif not (patience_ms.isdigit() and sent_us.isdigit()) and key not in (MORE, LAST):
+        elif key not in (MORE, LAST):
             raise BadFrame("damaged counts of listeners")
         if member not in self.listed:
             return
         began_ms = self.take(member, lines)
-        if sent_us:
-            self.outbox.note_changes(member, began_ms, int(patience_ms), int(sent_us))
-        elif member in self.unlisted:
+        if member in self.unlisted:
             self.unlisted[member].difference_update([line[:2] for line in lines])
             self.outbox.note_listed(member, began_ms, is_last=key in (LAST, ALL))
             if key in (LAST, ALL):
@@ -212,18 +211,3 @@ def batches(topics: Iterable[Topic]) -> Iterator[list[Topic]]:
         batch.append(topic)
         size += len(topic[1])
     yield batch
-
-
-def decoded(body: bytes, *, has_times: bool) -> list[Count]:
-    """Raises BadFrame."""
-    try:
-        lines, used = decoded_commands(body)
-        if has_times:
-            found = [(KINDS[letter], name, int(count), int(at_ms)) for letter, name, count, at_ms in lines]
-        else:
-            found = [(KINDS[letter], name, int(count), 0) for letter, name, count in lines]
-    except (ProtocolError, ValueError, KeyError) as error:
-        raise BadFrame(f"damaged counts of listeners: {error}") from None
-    if used != len(body) or [line for line in found if line[2] < 0]:
-        raise BadFrame("damaged counts of listeners")
-    return found

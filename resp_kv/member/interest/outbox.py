@@ -64,21 +64,22 @@ class Outbox(Sender, PeerProtocol):
     def note_changes(self, member: int, began_ms: dict[Topic, int], patience_ms: int, sent_us: int) -> None:
         """A member has new subscriptions, whose confirmations wait for this node for so long."""
         if began_ms:
+            now_us = self.env.hardware_us()
+            late_us = self.lateness.measure(member, sent_us, now_us)
+            if self.unwanted:
+                self.note_replies(member, began_ms, now_us, late_us)
             now_ms = self.local.coordinator.clock.now_ms
             ahead_ms = self.local.cluster_node.timekeeper.ahead_ms(member, now_ms, self.env.monotonic_ms)
-            usual_ms = self.env.timers.of(timers.NEWS, member)
-            self.note_replies(member, began_ms, sent_us, usual_ms)
-            if now_ms + ahead_ms - min(began_ms.values()) > usual_ms:
+            late_ms = now_ms + ahead_ms - min(began_ms.values())
+            if late_ms > timers.NEWS.near_ms and late_ms > self.env.timers.of(timers.NEWS, member):
                 patience_ms = min(patience_ms, SKEW_MS - ahead_ms + 1)     # one more for rounding
             self.note_late(member, began_ms, patience_ms, 0)
         self.settled[member] = self.number
 
-    def note_replies(self, member: int, topics: Iterable[Topic], sent_us: int, late_ms_max: int) -> None:
-        now_us = self.env.hardware_us()
-        late_us = self.lateness.measure(member, sent_us, now_us)
+    def note_replies(self, member: int, topics: Iterable[Topic], now_us: int, late_us: int) -> None:
         for topic in topics:
-            series = self.unwanted.pop(topic, None)
-            if series is not None and now_us - series.at_us < min(late_us, late_ms_max * 1000):
+            if (series := self.unwanted.pop(topic, None)) is not None and (
+                    now_us - series.at_us < min(late_us, 1000 * self.env.timers.of(timers.NEWS, member))):
                 self.owe(member, topic, series.at_ms - 1, series.number - 1)
 
     def note_listed(self, member: int, began_ms: dict[Topic, int], *, is_last: bool) -> None:

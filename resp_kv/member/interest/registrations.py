@@ -21,7 +21,7 @@ from cluster.placement.document import Document
 from cluster.placement.keys import KEY_BYTES_MAX, PREFIX_BYTES, stored_key
 from cluster.timing import timers
 from resp_kv.commands.portions import UNTIL_WOKEN
-from resp_kv.member.interest.partitions import partitions_changed, partitions_read
+from resp_kv.member.interest.partitions import are_confirmed, partitions_changed, partitions_read
 from resp_kv.member.interest.registry import decoded, encoded
 from resp_kv.member.interest.scopes import Commands, Scope, Scopes, numbers_in
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
@@ -67,6 +67,7 @@ class Registrations(PeerProtocol):
         self.epoch = 0
         self.review_ms = 0
         self.flushed_ms = 0
+        self.are_confirmed = partial(are_confirmed, self)
         self.node.observers.registrations = self
 
     def messages(self) -> Mapping[int, MessageHandler]:
@@ -145,8 +146,6 @@ class Registrations(PeerProtocol):
     def require_reads(self, tracker: Any, commands: Commands) -> list[Registration]:
         partitions = partitions_read(tracker, self.node.keyspaces, commands, len(self.roster.plans))
         self.used |= partitions
-        if not self.unconfirmed and partitions & self.partitions == partitions:
-            return []
         return self.require(numbers_in(partitions))
 
     def require(self, scopes: Iterable[Scope]) -> list[Registration]:
@@ -192,6 +191,7 @@ class Registrations(PeerProtocol):
         self.review_ms = self.env.monotonic_ms + REVIEW_MS
         needed = self.scopes.needed().union(numbers_in(self.used)) if self.was_tracked else ()
         self.used = 0
+        self.node.observers.departures.registered.clear()
         for scope, registration in list(self.entries.items()):
             if not (scope in needed or registration.awaited):
                 del self.entries[scope]

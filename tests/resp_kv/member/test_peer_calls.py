@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.bus.wire import BadFrame
+from cluster.bus.wire import BadFrame, split_frame
 from resp_kv.member.peer_calls import CLIENT_IDS_A_MEMBER
 from resp_kv.node.host import Timer
 from resp_kv.resp.encoding import encoded_commands
@@ -18,7 +18,7 @@ def calls(nodes):
     """Those of node 0. Its messages are kept in `sent`, and the tests answer for the other nodes."""
     calls, relay, sent, timers = nodes[0].member.calls, nodes[0].member.relay, [], []
     calls.node.host.call_later = lambda _, callback: timers.append(callback) or Timer()
-    relay.send_one = lambda member, kind, key, body: sent.append((member, key, body)) or relay.is_up
+    relay.send = lambda member, frame: sent.append((member, *split_frame(frame)[3:])) or relay.is_up
     calls.sent, calls.timers, relay.is_up = sent, timers, True
     return calls
 

@@ -1,5 +1,7 @@
 """In a whole database, tracking clients of any node are told what they would be told by a single node."""
 
+import struct
+
 import pytest
 
 from cluster.bus.wire import BadFrame
@@ -218,7 +220,7 @@ def test_nothing_is_sent_while_nobody_tracks(nodes):
 
 
 @pytest.mark.parametrize("body", [
-    b"\1", caching.HEADER.pack(1, 0, 0, 0, 2) + b"a", caching.HEADER.pack(1, 0, 0, 3, 0)])
+    b"\1", struct.pack("<QQBBI", 1, 0, 0, 0, 2) + b"a", struct.pack("<QQBBI", 1, 0, 0, 3, 0)])
 def test_damaged_names_are_refused(nodes, body):
     with pytest.raises(BadFrame):
         nodes[LEADER].member.receive(FOLLOWER, "B", {"flags": CACHED_KIND}, caching.NOTES, body)

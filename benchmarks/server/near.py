@@ -8,6 +8,7 @@ database. Only the publishers talk to the second one.
 import re
 import statistics
 import subprocess
+import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from functools import partial
@@ -19,15 +20,17 @@ import hiredis
 
 CLIENTS, KEYS, VALUE = 20, 10_000, b"v" * 100
 PIPELINES = 1, 16
+START_S = 10                       # a new cluster is busy with itself at first
 TURNS = 4                          # of each cluster in a round
 DEEPER = 4                         # times as many commands when pipelined
 
-Words = tuple[str | bytes | int, ...]
+Words = tuple[Any, ...]
 Load = Callable[[], int]           # it returns the number of its operations
 
 
 def compare(new: Any, old: Any, rounds: int, only: str) -> None:
     """Print a row for each load whose name matches `only`. The clusters are revisions.Three."""
+    time.sleep(START_S)
     print("| load | CPU ratio | lowest, highest | CPU us, new / old |\n| --- | ---: | ---: | ---: |")
     for name, prepare in rows():
         if not re.search(only, name, re.I):

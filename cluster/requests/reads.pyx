@@ -535,7 +535,11 @@ cdef class Reads(Course):
         cdef Read request = <Read>any_request
         if request.tally.enough():             # who did not answer was only waited for to be sure
             request.tally.open = request.loading = 0
-            self.judge(request)
+            if request.stale:
+                self.requests.learn_usual(request)
+                Reads.reconcile(self, request)     # no time is left to wait for a write
+            else:
+                self.judge(request)
             return None
         return outcome.timed_out(self.roster, request, False)
 

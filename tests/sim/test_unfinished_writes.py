@@ -92,3 +92,17 @@ def test_a_short_time_out_names_the_write():
         assert "a write of the key at" in str(read)
 
     run(script)
+
+
+def test_a_read_that_fallbacks_have_answered_does_not_begin_to_wait_at_its_time_out():
+    def script(world):
+        for machine in world.machines[:2]:
+            machine.crash(False)
+        world.wait_ms(1000)
+        world.hold(lambda source, target, kind: (source, target, kind) in ((2, 3, "V"), (2, 4, "K")))
+        write = world.ask("SET", 2)
+        assert world.ask("GET", 3).shown == write.value
+        for machine in world.machines[:2]:
+            machine.start()
+
+    ScriptedWorld(script, nodes=5, dcs=tuple("aabaa"), distance_ms=ROUND_TRIP_MS / 2, sloppy=True).run()

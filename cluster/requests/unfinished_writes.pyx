@@ -166,20 +166,34 @@ cdef bint call_at_end(Requests requests, bytes key, uint64_t hlc, then) except -
 cdef Write open_write(Requests requests, bytes key, uint64_t hlc):
     """A write forgets its earlier stamps, so the oldest one of the key that was stamped again may be it."""
     cdef Write write, restamped = None
-    cdef list group
-    for group in (requests.recent, list(requests.displaced.values())):
-        for request in group:
-            if type(request) is not Write:
-                continue
-            write = <Write>request
-            if write.result != OPEN or write.owner != OWN_STAMP:
-                continue
-            if write.hlc == hlc:
-                return write
-            if write.rounds and write.hlc > hlc and write.key == key and (
-                    restamped is None or write.id < restamped.id):
-                restamped = write
+    for write in own_writes(requests):
+        if write.hlc == hlc:
+            return write
+        if write.rounds and write.hlc > hlc and write.key == key and (
+                restamped is None or write.id < restamped.id):
+            restamped = write
     return restamped
+
+
+cdef list own_writes(Requests requests):
+    """Return the open writes that this node has stamped. Most places in `recent` are empty, so the search
+    begins at the newest request and ends at the oldest."""
+    cdef list writes = [request for request in requests.displaced.values() if is_own_write(request)]
+    cdef Py_ssize_t left = requests.under_way - len(requests.displaced)
+    cdef Py_ssize_t size = len(requests.recent), place = requests.next_id % size
+    for _ in range(size):
+        if not left:
+            break
+        request = requests.recent[place]
+        place = (place or size) - 1
+        left -= request is not None
+        if is_own_write(request):
+            writes.append(request)
+    return writes
+
+
+cdef inline bint is_own_write(request) noexcept:
+    return type(request) is Write and (<Write>request).result == OPEN and (<Write>request).owner == OWN_STAMP
 
 
 cdef class AwaitedSink(Sink):

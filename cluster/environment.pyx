@@ -111,6 +111,10 @@ cdef class Environment:
         """Return whether so much is unsent to a member that more would soon make clients wait."""
         return False
 
+    def is_streaming(self, member):
+        """Return whether so many bytes of answers are coming from a member that others may be behind them."""
+        return False
+
     # -- the same doors for Python: to be called ... ------------------------------------------
 
     def send_to(self, member, frame):

@@ -8,6 +8,7 @@ waits has a time-out, and under a series of faults they would add up. So one Dea
 
     a node is busy, or reports progress    `renew`: it begins again
     a distant key serves its queue         the same (atomic/execution.pyx)
+    long answers come from another centre  the same, for ten time-outs (requests/pending.pyx)
     a long run, or values of megabytes     `extend`: by as long as they may take
     the cluster is overloaded              attempts may begin for ten time-outs
     this node has stood still              that time does not count

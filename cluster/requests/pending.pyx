@@ -26,6 +26,7 @@ from cluster.timing import timers
 
 LATE_AT_ONCE = 100
 LOOK_AGAIN_MS = 5
+STREAM_TIMEOUTS = 10           # at most, see `awaits_stream`
 VERDICT_SHARE_MS_MAX = 70      # of a quarter of the time-out, see `awaits_verdict`
 
 cdef double HEDGE_MS_MIN = timers.HEDGE.near_ms
@@ -391,8 +392,8 @@ cdef class Requests:
         """A client in a hurry is told sooner than answers are given up: who has not answered yet may be far
         away, and need no hint."""
         cdef uint64_t now_ms = self.env.monotonic_ms, heard_until_ms = 0
-        if self.awaits_transfer(request) or (
-                request.result == OPEN and (self.awaits_verdict(request) or self.awaits_work(request))):
+        if self.awaits_transfer(request) or (request.result == OPEN and (
+                self.awaits_verdict(request) or self.awaits_work(request) or self.awaits_stream(request))):
             return
         text = request.course.give_up(request) if request.result == OPEN else None
         if isinstance(request, StampedRequest):
@@ -441,6 +442,22 @@ cdef class Requests:
                 and roster.is_worth_waiting(request.plan, request.level, request.timeout_ms)
                 and request.deadline.may_begin(roster, request.plan)):
             return False
+        self.await_timeout(request)
+        return True
+
+    def awaits_stream(self, Request request):
+        """Return whether the time-out of a request across data centres begins again, because its answer may
+        be behind long ones that are still arriving. Reads cannot take turns as writes do, since their size
+        is not known in advance."""
+        if (request.plan.near == request.plan.everywhere or request.level in levels.LOCAL
+                or self.defaults.is_short(request.timeout_ms)
+                or self.env.monotonic_ms >= request.began_ms + STREAM_TIMEOUTS * request.timeout_ms):
+            return False
+        awaited = [request.target] if request.target >= 0 else [
+            member for i, member in enumerate(request.plan.replicas) if request.tally.open >> i & 1]
+        if not any([self.env.is_streaming(member) for member in awaited]):
+            return False
+        request.deadline.renew(self.roster)
         self.await_timeout(request)
         return True
 

@@ -132,6 +132,7 @@ INQUIRY_MEET = Timer(1500, 4)          # for connections to come up, when a majo
 
 # -- commands ---------------------------------------------------------------------------------
 
+WRITE_WINDOW = Timer(250, 2)           # distant writes that take longer wait at their clients' node instead
 PEER_CALL = Timer(1000, 1)             # for the answers to a call of other nodes
 USERS_ASK = Timer(1000, 1)             # before a member is asked for the users again
 USERS_LATE = Timer(1000, 0.5)          # a change that took longer to arrive counts as missed

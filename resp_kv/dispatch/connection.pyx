@@ -26,7 +26,7 @@ again from the start. That is safe because handlers read before they write (comm
     WAIT_SHARE      others: its input had its share of the time      the next batch
     WAIT_OUTPUT     its own reading: too many replies are unsent     the socket, when half of them are sent
     WAIT_KEYS       something in one of its keys                     whoever writes there: node/waiting.py
-    WAIT_LARGE      its turn among the large commands of a cluster   the end of others: large_commands.py
+    WAIT_LARGE      its turn among large commands or distant writes  the end of others: large_commands.py
 """
 
 import logging
@@ -38,7 +38,8 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes
 from resp_kv.commands.call cimport DONE, MUST_WAIT, SHORT_REPLY_BYTES, check_written
 from resp_kv.commands.row cimport NO_KEYS, SCAN, SCRIPT
 from resp_kv.dispatch.lookahead cimport prefetch_pipeline
-from resp_kv.dispatch.replicated cimport start_at_replicas
+from resp_kv.dispatch.replicated cimport (
+    NO_TURN, NOT_YET, SMALL_COMMAND_BYTES, note_turn, start_at_replicas, take_turn)
 from resp_kv.dispatch.session cimport (
     NOT_WAITING, WAIT_DISK, WAIT_KEYS, WAIT_LARGE, WAIT_OUTPUT, WAIT_PAUSE, WAIT_REPLICAS, WAIT_ROOM,
     WAIT_SHARE, WAIT_TURN, Session,
@@ -74,7 +75,6 @@ cdef enum:
     RETRIES_MAX = 8                   # then a command reads synchronously: a cache too small
     LONG_PAUSE_MS = 100               # of a command that may never end: WAIT (routing/durability/)
     UNREAD_KEPT = 64 * 1024
-    LARGE_COMMAND_BYTES = 64 * 1024   # on a cluster it takes turns with others of that size
     DIRECT_BYTES_MAX = 20 << 20       # a longer command always writes through the overlay, which can spill
     # Of a client that has not said its password: bytes of an unfinished command, and of unread replies.
     STRANGER_QUERY_BYTES_MAX = 32 * 1024
@@ -240,7 +240,7 @@ cdef class Connection(Session):
     cdef int execute(self) except -1:
         """Run the command in argv. 1: done with it. 0: waiting, it has to be run again."""
         cdef Command row = self.index.find(self.argv[0].text, self.argv[0].size)
-        cdef int outcome
+        cdef int outcome, turn = NO_TURN
         if self.replies.count:
             if not (self.may_follow(row) or type(self.replies.last) is Barrier):
                 return self.wait_for_replies()
@@ -253,11 +253,13 @@ cdef class Connection(Session):
         cdef Py_ssize_t before = self.reply.size
         try:
             if self.traffic.replicated:
-                if self.parser.used > LARGE_COMMAND_BYTES and not takes_its_turn(self, self.parser.used):
-                    return 0
+                if self.parser.used > SMALL_COMMAND_BYTES:
+                    turn = take_turn(self, row, self.parser.used)
+                    if turn == NOT_YET:
+                        return self.wait(WAIT_LARGE)
                 outcome = start_at_replicas(self, row)
-                if self.parser.used > LARGE_COMMAND_BYTES and outcome == DONE:
-                    note_large(self, self.parser.used)
+                if turn != NO_TURN and outcome == DONE:
+                    note_turn(self, turn, self.parser.used)
             else:
                 if row.is_write:
                     if self.traffic.slow_links or self.keyspace.shared.store.room() == 0:
@@ -349,6 +351,7 @@ cdef class Connection(Session):
         cdef Py_ssize_t before = self.reply.size
         cdef str mode = self.current_reply_mode
         cdef Py_ssize_t size = 0
+        cdef int turn = NO_TURN
         cdef bint ran = False
         if self.cold:
             return self.wait(WAIT_DISK)
@@ -372,14 +375,16 @@ cdef class Connection(Session):
                         return self.wait(WAIT_ROOM)
                 if self.traffic.replicated:
                     size = self.parser.used + (self.multi_bytes if row.name == "exec" else 0)
-                    if size > LARGE_COMMAND_BYTES and not takes_its_turn(self, size):
-                        return 0
+                    if size > SMALL_COMMAND_BYTES:
+                        turn = take_turn(self, row, size)
+                        if turn == NOT_YET:
+                            return self.wait(WAIT_LARGE)
                 self.last_row = row        # CLIENT LIST shows itself
                 ran = True
                 value = self.node.router.start(self, row, args) if needs_router(self, row) else LOCAL
                 if value is STARTED:
-                    if size > LARGE_COMMAND_BYTES:
-                        note_large(self, size)
+                    if turn != NO_TURN:
+                        note_turn(self, turn, size)
                     if mode == "skip":
                         self.reply_mode = "on"
                     if self.tracked:
@@ -762,18 +767,6 @@ cdef int call_whole(Connection c, Command row, Py_ssize_t before) except -1:
         return call_body(c, row, before)
     finally:
         c.atomicity.commit()
-
-
-cdef bint takes_its_turn(Connection c, Py_ssize_t size) except -1:
-    """Return whether a large command may start on a cluster. If not, its connection waits."""
-    if c.pipeline is None or c.traffic.large_commands.admits(c, size):
-        return True
-    c.wait(WAIT_LARGE)
-    return False
-
-
-cdef int note_large(Connection c, Py_ssize_t size) except -1:
-    return 0 if c.pipeline is None else c.pipeline.note_large(size)
 
 
 cdef str aborted(text):

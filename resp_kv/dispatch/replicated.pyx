@@ -10,13 +10,16 @@ routing/route.pyx chooses the route. Whatever is unusual about a command or its 
 """
 
 from cluster.atomic.command_time cimport command_time_ms
+from cluster.bus.roster cimport Roster, key_of_database
 from cluster.placement.keys cimport KEY_BYTES_MAX, WHOLE, key_slot
+from cluster.quorum.plan cimport Plan
 from cluster.storage.database cimport Database
 from cluster.versions.hlc cimport Clock
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 from posix.strings cimport strncasecmp
 from resp_kv.commands.call cimport DONE, MUST_WAIT
-from resp_kv.commands.row cimport BLIND, GATED, KEYS, ONE_KEY, PLAIN_SET, SCATTER, SCRIPT, VERSIONED
+from resp_kv.commands.row cimport (
+    BLIND, BLOCKING, EXEC, GATED, KEYS, ONE_KEY, PLAIN_SET, SCATTER, SCRIPT, VERSIONED, VERSIONED_SET)
 from resp_kv.commands.versions.version_words cimport READING, SETTING, VersionWords, parse_words
 from resp_kv.dispatch.connection cimport GENERAL_PATH, Connection
 from resp_kv.dispatch.legacy cimport may_have_reference_option
@@ -28,8 +31,8 @@ from resp_kv.routing.access cimport OVERWRITES, READS_KEY, READS_KEYS, READS_VER
 from resp_kv.routing.execute.command_keys cimport are_together
 from resp_kv.routing.pipeline.batches cimport Words, enqueue_words
 from resp_kv.routing.pipeline.pipeline cimport (
-    AS_CONTEXT, AS_OK, AS_VALUE, AS_VERSIONS, BEGUN, HELD_BACK, Asked, Pipeline, check_slot, slot_in,
-    stored_bytes)
+    AS_CONTEXT, AS_OK, AS_VALUE, AS_VERSIONS, BEGUN, HELD_BACK, Asked, PendingReply, Pipeline, check_slot,
+    slot_in, stored_bytes)
 from resp_kv.routing.route cimport ORDERED, PLAIN_READ, Kind, kind_of
 
 from cluster.errors import DamagedStore, NeedsDisk
@@ -59,6 +62,50 @@ cdef int start_at_replicas(object connection, Command row) except -1:
         c.pipeline.fail_newest(error)
         c.pipeline.note_row(row)
         return DONE
+
+
+cdef int take_turn(object connection, Command row, Py_ssize_t size) except -1:
+    """Return which turn a command of so many bytes has got, NO_TURN if it needs none, or NOT_YET."""
+    cdef Connection c = <Connection>connection
+    if c.pipeline is None:
+        return NO_TURN
+    if is_distant_write(c, row):
+        return DISTANT_TURN if c.traffic.large_commands.distant.admits(c) else NOT_YET
+    if size <= LARGE_COMMAND_BYTES:
+        return NO_TURN
+    return LARGE_TURN if c.traffic.large_commands.admits(c, size) else NOT_YET
+
+
+cdef int note_turn(object connection, int turn, Py_ssize_t size) except -1:
+    """The command that has got a turn has started, and keeps it until its outcome."""
+    cdef Connection c = <Connection>connection
+    if turn == LARGE_TURN:
+        return c.pipeline.note_large(size)
+    if type(c.replies.last) is PendingReply and not c.replies.last.done_with:
+        (<PendingReply>c.replies.last).large_bytes += size
+        c.traffic.large_commands.distant.note_started(c, c.replies.last, size)
+    return 0
+
+
+cdef bint is_distant_write(Connection c, Command row) except -1:
+    """Return whether a command writes at a level that the living replicas of this data centre cannot meet.
+    One partition stands for its database. A blocking command never counts, since it would keep its turn."""
+    cdef Roster roster = c.pipeline.coordinator.roster
+    cdef VersionWords words
+    cdef int level = c.pipeline.write_level
+    if not roster.plans:
+        return False
+    cdef Plan plan = roster.plan_of(key_of_database(c.keyspace.database))
+    if plan.near == plan.everywhere or row.route == BLOCKING or not (
+            row.is_write or (row.route == EXEC and c.would_write(row))):
+        return False
+    if row.plain == VERSIONED_SET:
+        parse_words(c.argv, c.argc, SETTING, &words)
+        level = words.level or level
+    try:
+        return level not in levels.LOCAL and not plan.need(level, True).met(plan.near & roster.living(plan))
+    except levels.BadLevel:
+        return False                   # the command itself reports that
 
 
 cdef int start_versioned(Connection c, Command row) except -1:

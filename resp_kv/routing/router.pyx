@@ -73,7 +73,7 @@ class Router:
         self.advised, self.scans = set(), ClusterScans(node, coordinator, self.advise)
         self.siblings_max, self.redirects = siblings_max, Redirects(node, coordinator, self.scans.shares)
         self.batches = Batches(self, node.traffic)
-        node.traffic.large_commands = LargeCommands(node.traffic)
+        node.traffic.large_commands = LargeCommands(node.traffic, coordinator.env)
         self.services = {SCAN_REQUEST: self.scans.answer,
                          DURABILITY: lambda body, then, _: self.durability.questions.answer(body, then)}
         coordinator.use_log(PlainWriteLog(self))

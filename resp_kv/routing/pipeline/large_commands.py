@@ -4,9 +4,13 @@ Between its client's socket and the replicas' logs a command is copied several t
 together have only so many bytes of large commands under way, or one command of any size. The others wait in
 the order of their arrival, with their bytes unparsed or in a spool. A turn begins when the whole command has
 arrived and ends with its outcome, so it never depends on a client's speed.
+
+Writes that need another data centre take turns of their own (distant_writes.py), so no others wait for them.
 """
 
 from typing import Any
+
+from resp_kv.routing.pipeline.distant_writes import DistantWrites
 
 bytes_max = 1 << 60
 
@@ -18,8 +22,9 @@ def limit_large_commands(count: int) -> None:
 
 
 class LargeCommands:
-    def __init__(self, traffic: Any) -> None:
+    def __init__(self, traffic: Any, env: Any) -> None:
         self.traffic = traffic
+        self.distant = DistantWrites(traffic, env)
         self.bytes = 0
         self.waiting: dict[Any, None] = {}             # clients, in order; only while `bytes` is not 0
 
@@ -34,8 +39,8 @@ class LargeCommands:
     def note_started(self, size: int) -> None:
         self.bytes += size
 
-    def note_ended(self, size: int) -> None:
-        self.bytes -= size
+    def note_ended(self, reply: Any, size: int) -> None:
+        self.bytes -= size - self.distant.note_ended(reply)
         if self.bytes <= bytes_max // 2:
             self.traffic.woken.extend(self.waiting)
             self.waiting.clear()

@@ -188,7 +188,7 @@ cdef class PendingReply(Reply):
     cdef int end_turn(self) except -1:
         """Let other large commands start in its place."""
         if self.large_bytes:
-            self.pipeline.traffic.large_commands.note_ended(self.large_bytes)
+            self.pipeline.traffic.large_commands.note_ended(self, self.large_bytes)
             self.large_bytes = 0
         return 0
 

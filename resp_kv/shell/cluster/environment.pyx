@@ -89,6 +89,9 @@ cdef class ShellEnvironment(Environment):
         link = self.links[member] if member < len(self.links) else None
         return link is not None and link.has_backlog
 
+    def is_streaming(self, member):
+        return member < len(self.links) and self.peers.is_streaming(self.links[member])
+
     def walk(self, walk, done):
         self.walker.start(self.store.walk(walk), walk, done)
 

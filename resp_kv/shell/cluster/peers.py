@@ -53,6 +53,7 @@ GREETING_MS_MAX = 3000
 RETRANSMITS_MAX = 4
 UNTAKEN_MS_MAX = 30_000
 SPARED_MS = 10_000               # after a member's last busy signal, for it to read what has piled up
+STREAM_BYTES, STREAM_MS = 128 << 10, 1000        # a link streams for so long after each such amount
 TCP_INFO_RETRANSMITS = 2         # where it stands in linux/tcp.h, struct tcp_info
 STRANGERS_MAX = 64
 ACCEPTS_AT_ONCE, ACCEPT_PAUSE_S = 16, 0.01       # so a stranger has 40 ms at least, whatever others do
@@ -77,6 +78,7 @@ class Peers:
         self.channels = {}           # Link of a channel that is being opened -> the Link beside it
         self.transfers = {}          # Link of a transfer connection that is being opened -> its Pull
         self.spared = {}             # Link to a busy member -> until when, ms
+        self.inflows = {}            # outgoing Link -> (its bytes_in, ms) when it last gained STREAM_BYTES
         self.listeners = []
         self.is_stopped = False
         self.names = Names()
@@ -312,6 +314,7 @@ class Peers:
         self.channels.pop(link, None)
         self.transfers.pop(link, None)
         self.spared.pop(link, None)
+        self.inflows.pop(link, None)
         if link.outgoing and self.outgoing.get(link.address) is link:
             del self.outgoing[link.address]
             if link.member >= 0:
@@ -342,6 +345,12 @@ class Peers:
             elif self.now_ms - link.state.began_ms > (
                     CONNECT_MS_MAX if link.connecting else GREETING_MS_MAX):
                 self.driver.close_link(link, "the handshake took too long")
+        for link in self.outgoing.values():
+            if link.bytes_in >= self.inflows.get(link, (0, 0))[0] + STREAM_BYTES:
+                self.inflows[link] = link.bytes_in, self.now_ms
+
+    def is_streaming(self, link):
+        return link in self.inflows and self.now_ms < self.inflows[link][1] + STREAM_MS
 
     def spare(self, member):
         """Keep the connections to a busy member, although it reads nothing and their buffers may be full."""

@@ -36,6 +36,7 @@ from resp_kv.config.budgets import (
 from resp_kv.dispatch.connection import limit_cold_replies
 from resp_kv.resp.buffered import limit_buffers
 from resp_kv.routing.pipeline.batches import limit_unsent_replies
+from resp_kv.routing.pipeline.distant_writes import limit_distant_writes
 from resp_kv.routing.pipeline.large_commands import limit_large_commands
 from resp_kv.routing.pipeline.pipeline import limit_window
 from resp_kv.shell.memory import give_back_free_memory
@@ -61,6 +62,7 @@ BUFFERS = ((limit_backlog, Cap(16 * MIB, 128, MIB)), (limit_window, Cap(32 * MIB
            (limit_unsent_replies, Cap(32 * MIB, 256, MIB)), (limit_cold_replies, Cap(16 * MIB, 256, MIB)),
            (limit_buffers, Cap(UNBOUNDED, 12, 4 * MIB)), (limit_large_commands, Cap(UNBOUNDED, 32, 2 * MIB)),
            (limit_large_buffers, Cap(UNBOUNDED, 14, 18 * MIB)),
+           (limit_distant_writes, Cap(16 * MIB, 128, MIB)),
            (deadline_index.limit_memory, Cap(deadline_index.BYTES_MAX, 16, 4 * MIB)),
            (sender.limit_memory, Cap(sender.KEPT_BYTES_MAX, 32, 4 * MIB)),
            (arrivals.limit_memory, Cap(arrivals.EARLY_BYTES_MAX, 16, 8 * MIB)),

@@ -9,7 +9,7 @@ disk.
 
 They in turn hold their clients back: while much is unsent to a node that still reads, clients that write wait
 (`traffic.slow_links`). Commands of other nodes do not, or two nodes could wait for each other. Nobody waits
-so for another data centre.
+so for another data centre: the writes that need one take turns instead (routing/pipeline/distant_writes.py).
 """
 
 import logging

@@ -14,6 +14,8 @@ from resp_kv.shell.cluster.peers import (
     LINKS_OF_A_NODE_MAX,
     SPARED_MS,
     STRANGERS_MAX,
+    STREAM_BYTES,
+    STREAM_MS,
     UNTAKEN_MS_MAX,
     Peers,
 )
@@ -142,6 +144,17 @@ def test_a_busy_members_connections_are_spared_for_a_while():
     opener.peers.spared[opener.link] -= SPARED_MS + 1
     opener.peers.tick()
     assert opener.link.closed and limits == [0, UNTAKEN_MS_MAX]
+
+
+def test_a_link_streams_only_while_much_arrives(monkeypatch):
+    opener, acceptor = pair()
+    talk(opener, acceptor)
+    opener.shell.addresses, opener.driver.socket_of = list, lambda link: Socket(0)
+    for now_ms, size, is_streaming in [(0, 100, False), (1, STREAM_BYTES, True), (1 + STREAM_MS, 100, False)]:
+        monkeypatch.setattr(Peers, "now_ms", now_ms)
+        opener.link.feed(frame_of("G", body=bytes(size)))
+        opener.peers.tick()
+        assert opener.peers.is_streaming(opener.link) == is_streaming
 
 
 def test_a_proof_for_a_link_opens_no_channel():

@@ -40,11 +40,13 @@ from cluster.versions.state cimport live, merge, state_of_head, winner
 from cluster.versions.summary cimport may_have_summary
 from cluster.versions.version cimport Version, version_from
 from cluster.versions.value_types import TYPE_NAMES
+from cluster.versions.writers import LOCAL_NAME_BIT
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport uint8_t, uint32_t
 from libc.string cimport memcmp
 
 NO_SLOT_LISTING = "ERR a script that runs at the leader of its keys cannot ask a node for the keys of a slot"
+cdef uint64_t NODE_BITS = 0xFFFFFFFF00000000 ^ LOCAL_NAME_BIT      # of an actor: alike in both names
 
 
 cdef class Seen:
@@ -427,7 +429,7 @@ cdef class KeyspaceView(Database):
         if plan.since <= 1:
             return max(0, plan.mine)
         cdef Head head = self.view.state(stored).head
-        cdef bint is_own = head is None or head.birth_actor >> 32 == self.view.actor >> 32
+        cdef bint is_own = head is None or not (head.birth_actor ^ self.view.actor) & NODE_BITS
         if plan.mine == 0 and is_own:
             return 0
         return max(0, plan.mine) + 10 * (1 + plan.since % 9)

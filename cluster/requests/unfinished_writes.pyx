@@ -60,7 +60,7 @@ cdef bint waits_for_writer(Reads reads, Read request) except -1:
     else:
         zero(&header)
         header.request, header.sent_hlc, header.hlc = request.id, reads.clock.last, request.hlc
-        if not roster.alive[writer] or not reads.env.send(
+        if not roster.is_responsive(writer) or not reads.env.send(
                 writer, make_frame(EXECUTE, &header, request.key, len(request.key), b"", 0)):
             return False
     reached("a read waits for the end of a write")

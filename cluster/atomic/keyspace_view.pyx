@@ -9,6 +9,7 @@ from functools import partial
 from cluster.atomic import view as views
 from cluster.atomic.execution cimport Execution
 from cluster.atomic.large cimport LargeCollections
+from cluster.atomic.writer_name cimport collection_actor
 from cluster.bus.roster cimport is_logged_level
 from cluster.collections.collection cimport Collection
 from cluster.collections.expiring_hash import ExpiringHash, StoredHash, copy_summary
@@ -40,13 +41,13 @@ from cluster.versions.state cimport live, merge, state_of_head, winner
 from cluster.versions.summary cimport may_have_summary
 from cluster.versions.version cimport Version, version_from
 from cluster.versions.value_types import TYPE_NAMES
-from cluster.versions.writers import LOCAL_NAME_BIT
+from cluster.versions.writers import NAME_BITS
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport uint8_t, uint32_t
 from libc.string cimport memcmp
 
 NO_SLOT_LISTING = "ERR a script that runs at the leader of its keys cannot ask a node for the keys of a slot"
-cdef uint64_t NODE_BITS = 0xFFFFFFFF00000000 ^ LOCAL_NAME_BIT      # of an actor: alike in both names
+cdef uint64_t NODE_BITS = 0xFFFFFFFF00000000 ^ NAME_BITS           # of an actor: alike in all its names
 
 
 cdef class Seen:
@@ -260,7 +261,7 @@ cdef class KeyspaceView(Database):
             view.large.delete(stored, state.head)
             return 0
         return view.write_head(stored, state, delete(
-            state.head, view.clock.now_ms, view.stamp_above(state), view.actor))
+            state.head, view.clock.now_ms, view.stamp_above(state), collection_actor(view)))
 
     def annotate(self, key, record, deadline_ms):
         view, stored = self.view, self.stored(key)
@@ -273,7 +274,8 @@ cdef class KeyspaceView(Database):
         else:
             state = view.state(stored)
             head = under(state.head, dead_at(state.head, view.clock.now_ms))       # the expired stay dead
-            view.write_head(stored, state, expire(head, deadline_ms, view.stamp_above(state), view.actor))
+            view.write_head(stored, state, expire(
+                head, deadline_ms, view.stamp_above(state), collection_actor(view)))
             if (summary := summary_of(head)) is not None and view.state(stored).head.spread:
                 self.put_summary(key, summary)             # it was too large, and spreading drops that
 
@@ -297,7 +299,7 @@ cdef class KeyspaceView(Database):
             if state.head.spread:          # the head gets a new witness
                 view.large.draft(stored, state.head)
             view.written[stored] = state_of_head(
-                with_summary(state.head, summary, view.stamp_above(state), view.actor))
+                with_summary(state.head, summary, view.stamp_above(state), collection_actor(view)))
 
     def summary_if_ended(self, key):
         head = self.view.state(self.stored(key)).head
@@ -387,7 +389,7 @@ cdef class KeyspaceView(Database):
                 large_of(view).write(stored, value, value.changed, added)
             else:
                 view.write_head(stored, state, change(state.head, tag, value.changed, view.clock.now_ms,
-                                                      view.stamp_above(state), view.actor, added))
+                                                      view.stamp_above(state), collection_actor(view), added))
         elif is_shared:
             self.loaded[stored] = head, value
         value.changed, value.added = {}, None
@@ -410,9 +412,9 @@ cdef class KeyspaceView(Database):
             view.large.delete(stored, state.head)
             state = view.state(stored)
         hlc = view.stamp_above(state)
-        head = change(None, tag, items, view.clock.now_ms, hlc, view.actor)
+        head = change(None, tag, items, view.clock.now_ms, hlc, collection_actor(view))
         if deadline_ms:
-            head = expire(head, deadline_ms, hlc, view.actor)
+            head = expire(head, deadline_ms, hlc, collection_actor(view))
         if state.head is not None and state.head.spread:       # replicas keep a large one large, and in place
             view.large.spread(stored, over_text(join(state.head, head), hlc - 1))
         else:
@@ -572,8 +574,8 @@ cdef bytes write_packed(View view, bytes stored, uint8_t tag, const Row* before,
         before = &found
     if answer == PENDING or not view.clock.agreed or (before != NULL and before.hlc > view.clock.last):
         return None
-    cdef Edit edit = Edit(view.clock.now_ms, view.clock.tick(), view.actor, views.PACKED_ITEMS_MAX,
-                          views.PACKED_BYTES_MAX)
+    cdef Edit edit = Edit(view.clock.now_ms, view.clock.tick(), collection_actor(view),
+                          views.PACKED_ITEMS_MAX, views.PACKED_BYTES_MAX)
     cdef bytes head = edited_head(before, tag, changes, added, &edit, &row)
     if head is None:
         return None

@@ -16,6 +16,7 @@ with what is left when one command has removed most of very many items.
 from functools import partial
 
 from cluster.atomic.opening cimport name_of
+from cluster.atomic.writer_name cimport collection_actor
 from cluster.collections.fields cimport FEW
 from cluster.commits.leader cimport VERSION_BYTES
 from cluster.errors import StoreError
@@ -254,7 +255,8 @@ cdef class LargeCollections:
             draft.note(changes, added)
             return
         cdef Head before = state.head
-        cdef uint64_t now_ms = self.view.clock.now_ms, hlc = self.view.clock.stamp(), actor = self.view.actor
+        cdef uint64_t now_ms = self.view.clock.now_ms, hlc = self.view.clock.stamp()
+        cdef uint64_t actor = collection_actor(self.view)
         cdef Head head = begun(before, (<bytes>value.tag)[0], now_ms, hlc, actor)
         if head is before:
             draft = self.draft(stored, head)
@@ -281,7 +283,7 @@ cdef class LargeCollections:
     def write_rest(self, bytes stored, Draft draft, dict changes):
         """A command has removed most items. Cover all, and write those anew that are left."""
         cdef Head head = self.view.state(stored).head
-        cdef uint64_t hlc = self.view.clock.stamp(), actor = self.view.actor
+        cdef uint64_t hlc = self.view.clock.stamp(), actor = collection_actor(self.view)
         draft.note(changes, ())            # so that they are taken back if the rest is not in memory
         draft.copy.value.changed = {}
         draft.copy.keep()
@@ -321,11 +323,11 @@ cdef class LargeCollections:
         self.claiming = self.claiming or Claiming(view, self.opening)
         if not self.claiming.is_secured(source, draft.copy, target, hlc):
             return False
-        origin = Origin(draft.copy.index.stored, hlc, view.actor | 1,
+        origin = Origin(draft.copy.index.stored, hlc, collection_actor(view) | 1,
                         item_cover(original, cover_at(original, view.clock.now_ms)))
         self.replace(target, original.tag, hlc, hlc, original.generation, origin, deadline_ms)
         self.drafts[target], draft.state = self.drafts.pop(source), None
-        self.delete(source, relocated(with_items(original, hlc, view.actor), hlc))
+        self.delete(source, relocated(with_items(original, hlc, collection_actor(view)), hlc))
         return True
 
     def copy_in_steps(self, bytes source, Head original, bytes target, uint64_t deadline_ms):
@@ -349,11 +351,12 @@ cdef class LargeCollections:
     def replace(self, bytes stored, tag, uint64_t hlc, uint64_t first_hlc, generation, origin, deadline_ms):
         """Write the head of a collection whose items are stored already. It covers all before `first_hlc`."""
         cdef Head before = self.view.state(stored).head
-        cdef Head head = with_items(create_alone(bytes([tag]), hlc, self.view.actor), hlc, self.view.actor)
+        cdef uint64_t actor = collection_actor(self.view)
+        cdef Head head = with_items(create_alone(bytes([tag]), hlc, actor), hlc, actor)
         head.cover = {EVERYBODY: first_hlc - 1}
         head = relocated(head, generation, origin)
         if deadline_ms:
-            head = expire(head, deadline_ms, hlc, self.view.actor)
+            head = expire(head, deadline_ms, hlc, actor)
         self.begin_new(stored, head)
         self.write_head(stored, head if before is None else without_items(join(before, head)))
 
@@ -372,8 +375,9 @@ cdef class LargeCollections:
             [subkey for subkey, value in draft.changes.items() if value is None]))
         if not copying.left_out <= draft.changes.keys():
             raise StoreError(write_limit.TOO_LARGE)
+        cdef uint64_t actor = collection_actor(self.view)
         # This run may have covered the time of the copy. With an origin the items count as written last.
-        origin = Origin(stored, head.adds[self.view.actor >> 32], self.view.actor | 1, {})
+        origin = Origin(stored, head.adds[actor >> 32], actor | 1, {})
         self.write_head(stored, relocated(head, copying.generation, origin))
         cdef Draft rest = self.go_on_with(stored, copying.index, draft.copy)
         rest.changes = {subkey: value for subkey, value in draft.changes.items()
@@ -385,7 +389,7 @@ cdef class LargeCollections:
 
     def delete(self, bytes stored, Head head):
         """Delete all that the head knows of."""
-        cdef uint64_t hlc = self.view.clock.stamp(), actor = self.view.actor
+        cdef uint64_t hlc = self.view.clock.stamp(), actor = collection_actor(self.view)
         head = delete(without_items(with_items(head, hlc, actor)), self.view.clock.now_ms, hlc, actor)
         self.begin_new(stored, head)
         self.write_head(stored, head)
@@ -394,7 +398,7 @@ cdef class LargeCollections:
         """Give it another deadline, 0 for none. What has expired already stays dead."""
         cdef Draft draft = self.drafts.get(stored)
         cdef WorkingCopy copy = None if draft is not None else self.opening.current_copy(stored)
-        cdef uint64_t hlc = self.view.clock.stamp(), actor = self.view.actor
+        cdef uint64_t hlc = self.view.clock.stamp(), actor = collection_actor(self.view)
         if copy is not None:               # so that it goes on under the new head
             self.add_draft(stored, copy)
         elif draft is not None and draft.changes:      # they are written with the head's last dot
@@ -424,7 +428,7 @@ cdef class LargeCollections:
         cdef WorkingCopy former = <WorkingCopy>copy.index.watcher if draft.is_new else copy
         cdef ItemWrites writes = ItemWrites(
             copy.index, {} if former is None else former.pending, item_cover(head, head.cover),
-            head.adds.get(self.view.actor >> 32, 0), self.view.actor)
+            head.adds.get(collection_actor(self.view) >> 32, 0), collection_actor(self.view))
         copy.index.allow_waiting(False)
         for subkey, value in draft.changes.items():
             writes.write(subkey, value, subkey in draft.added, value is not None and copy.lacks(subkey))

@@ -8,12 +8,6 @@ from tests.sim.costs.test_shared_reads import connect
 pytestmark = pytest.mark.slow
 
 
-class LostAddition(Exception):
-    """The known defect, as opposed to a failure of the steps that lead to it."""
-
-
-@pytest.mark.xfail(raises=LostAddition, strict=True,
-                   reason="a former leader's commands without a log cover the additions of its last entries")
 @pytest.mark.parametrize("count, level", [(3, "ONE"), (4, "QUORUM")], ids=["ONE", "fallbacks"])
 def test_an_acknowledged_addition_outlives_commands_without_a_log(count, level):
     with simulated("a" * count, replication=3) as cluster:
@@ -38,6 +32,4 @@ def test_an_acknowledged_addition_outlives_commands_without_a_log(count, level):
         cluster.network.block(inward + outward, -1)
         cluster.wait_ms(5000)
         members = connect(cluster, leader, "ALL", "ALL").call("SMEMBERS", "k")
-        if not members:
-            raise LostAddition
         assert members == [b"acknowledged"]

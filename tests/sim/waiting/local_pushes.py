@@ -3,8 +3,8 @@
 It is the scenario `waiting` in two data centres of three replicas. Clients wait at QUORUM, and two of three
 pushes go through the log of their data centre. All pops still share one log, so all checkers hold.
 
-Its collections stay small. One that a local push makes large is written anew, which brings back what the other
-log has just popped (docs/internals/merging.md).
+Its collections stay small. One that a local push makes large is written anew, which brings back what the
+other log has just popped (docs/internals/merging.md).
 """
 
 from unittest.mock import patch

@@ -346,6 +346,8 @@ cdef class RoutedJob(Task):
             # A pop waits for the commit of the push before it, and a command of the local log for that of
             # the other log. If they go first, one wait serves them all.
             self.waited_ms = max(self.waited_ms, levels.write_timeout_ms)
+            if leader.log.is_local:        # those of one period stand together, also in a longer queue
+                self.waited_ms += self.coordinator.env.monotonic_ms % max(1, levels.write_timeout_ms)
         self.pair_bytes_max = (<Shared?>self.router.shared).pair_bytes_max
         self.siblings_max = self.router.siblings_max
         cdef Execution execution = new_execution(self.leader is not None, spans)

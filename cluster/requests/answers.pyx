@@ -18,8 +18,10 @@ from cluster.bus.wire cimport (
     VERSION, WRITE, Header, make_frame, row_in, versions_in, zero,
 )
 from cluster.errors import StoreError
+from cluster.leases.coverage cimport AT_HOLDER, has_all
 from cluster.leases.grants cimport ANYBODY
 from cluster.leases.leases cimport Round
+from cluster.quorum.plan cimport Plan
 from cluster.requests.known_values cimport is_offered
 from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
@@ -238,14 +240,17 @@ cdef class Answers:
     cdef int name_holder(self, int member, const Frame* frame, int status, AckHeader* header) except -1:
         """Say who else has to hear of a write. What this node has not stored it may not leave out when it
         answers reads alone."""
-        cdef int partition = self.roster.plan_of(frame.key).partition
+        cdef Plan plan = self.roster.plan_of(frame.key)
         cdef uint32_t left_ms = 0
         if status == REFUSED or status == DRIFTED:
-            return self.leases.drop(partition)
+            return self.leases.drop(plan.partition)
         if not frame.header.flags & QUIET:
             header.named = self.leases.named_for(
                 frame.key, frame.key_bytes, round_in(frame, member), &left_ms)
             header.lease_left_ms = left_ms
+            if status == APPLIED and may_be_outvoted(plan, frame) and has_all(
+                    self.leases, plan, frame.key[:frame.key_bytes]):
+                header.flags = AT_HOLDER
         return 0
 
     cdef int chill(self, int member, object link, const Frame* frame) except -1:
@@ -254,6 +259,12 @@ cdef class Answers:
         with suppress(StoreError):
             self.env.when_loaded(partial(self.again, member, link, copy_of(frame)))
         return 0
+
+
+cdef inline bint may_be_outvoted(Plan plan, const Frame* frame) noexcept:
+    """Return whether other centres may turn down a plain write that its coordinator and this replica have."""
+    return plan.near != plan.everywhere and plan.count > 3 and frame.kind == WRITE and (
+        frame.header.flags & (AWAITED | INSISTS) == AWAITED)
 
 
 cdef bytes copy_of(const Frame* frame):

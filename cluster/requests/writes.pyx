@@ -24,7 +24,7 @@ from cluster.bus.wire cimport (
 )
 from cluster.centre_relay.fanout cimport ask_replicas
 from cluster.errors import StoreError
-from cluster.leases.coverage cimport has_all
+from cluster.leases.coverage cimport AT_HOLDER, has_all
 from cluster.leases.grants cimport VETO
 from cluster.quorum.tally cimport Tally
 from cluster.requests.lease_waits cimport hold_ack, release_acks
@@ -372,6 +372,8 @@ cdef class Writes(Course):
             return self.follow_command(request, ack.newest_hlc)
         if ack.named:
             hold_ack(request, position, ack.named, ack.lease_left_ms)
+        if ack.flags & AT_HOLDER and request.level == QUORUM and request.changes is None and not tally.older:
+            request.expose(FINAL)
         if (request.taken_by & bit or request.owner == LOGGED_STAMP) and status in (SUPERSEDED, BESIDE):
             status = APPLIED               # something newer has come since
         elif status == SUPERSEDED and (request.exposure == FINAL or self.is_replaced_here(request)):

@@ -8,6 +8,7 @@ import pytest
 from cluster.timing import timers
 from tests.sim.checkers import Violation
 from tests.sim.history import OPEN, UNKNOWN
+from tests.sim.scenario import PARTITIONS
 from tests.sim.scripted import ScriptedWorld
 from tests.sim.search import reaching
 
@@ -106,3 +107,19 @@ def test_a_read_that_fallbacks_have_answered_does_not_begin_to_wait_at_its_time_
             machine.start()
 
     ScriptedWorld(script, nodes=5, dcs=tuple("aabaa"), distance_ms=ROUND_TRIP_MS / 2, sloppy=True).run()
+
+
+def test_a_set_keeps_its_stamp_once_the_lease_holder_of_another_centre_has_taken_it():
+    def script(world):
+        world.take_leases()
+        world.hold(lambda source, target, kind: source == 3 and target != 0 and kind == "W")
+        write = world.begin("SET", 3)
+        world.wait_for_copy(write, 0)
+        assert world.ask("GET", 0).shown == write.value
+        later = world.ask("SET", 0)
+        world.release()
+        assert not world.finish(write).stamps.restamps
+        assert world.ask("GET", 1).shown == later.value
+
+    ScriptedWorld(script, dcs=tuple("abcd"), distance_ms=5, replicas=4,
+                  places=[[0, 1, 2, 3]] * PARTITIONS).run()

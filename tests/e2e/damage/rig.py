@@ -1,5 +1,6 @@
 """What the tests of damage share: contents with older values beneath them, and questions to a node."""
 
+import os
 import random
 from functools import partial
 from itertools import count
@@ -8,6 +9,9 @@ from typer.testing import CliRunner
 
 from cluster.placement.keys import PREFIX_BYTES
 from cluster.storage.zones import ITEMS, KEYS
+from engine.files.disk import Disk
+from engine.files.file_names import numbers_of
+from engine.files.manifest import load_state
 from resp_kv.cli.app import app
 from tests.e2e.cluster import accepted, texts
 from tests.e2e.server import eventually
@@ -92,11 +96,18 @@ def settle(nodes):
         with node.client() as client:
             client.save()
             eventually(lambda client=client: is_at_rest(client))
+        eventually(lambda node=node: not flushed_segments(node.data))
 
 
 def is_at_rest(client):
     """One compaction may follow another, in the next turn of the node's loop."""
     return not any(client.info("engine")["compactions_running"] for _ in range(3))
+
+
+def flushed_segments(folder):
+    """Return the numbers of the segments that a thread has yet to remove, which SAVE does not wait for."""
+    state, _ = load_state(Disk(), str(folder))
+    return [number for number in numbers_of(os.listdir(folder), ".log") if number < state.log]
 
 
 def scrub_of(node, *words):

@@ -35,20 +35,27 @@ def working_clients(cluster, folder):
     sentinels = cluster.sentinels[master:] + cluster.sentinels[:master]
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(Client(name, sentinels, folder)) for name in installed_clients()]
-        witness = cluster[(master + 1) % len(cluster)]
-        check(clients, witness)
+        check(clients, cluster[(master + 1) % len(cluster)])
+        master = cluster.master()          # the start of the clients may have held up the first one
         yield master
-        check(clients, witness)
+        check(clients, cluster[(master + 1) % len(cluster)])
 
 
 def check(clients, witness):
     for client in clients:
         client.wait_for_more(3)
     for client in clients:
-        acknowledged = set(client.acknowledged.copy())
-        with contextlib.suppress(AssertionError):
-            eventually(lambda: acknowledged <= accounted_for(client.name, witness), 60)  # noqa: B023
-        assert acknowledged - accounted_for(client.name, witness) == set(), client.log_file.read_text()
+        assert lost_by(client, witness) == set(), client.log_file.read_text()
+
+
+def lost_by(client, witness):
+    """Return the acknowledged numbers that stay unaccounted for. One complete reading decides, because
+    Celery gives up its hold on a task before it runs the task."""
+    acknowledged = set(client.acknowledged.copy())
+    with contextlib.suppress(AssertionError):
+        eventually(lambda: acknowledged <= accounted_for(client.name, witness), 60)
+        return set()
+    return acknowledged - accounted_for(client.name, witness)
 
 
 def accounted_for(name, node):
@@ -73,8 +80,7 @@ def subscriber_at(address):
 def test_kill(tmp_path):
     with SentinelCluster(tmp_path) as cluster:
         eventually(lambda: cluster.master() == leader_of(cluster))
-        with working_clients(cluster, tmp_path):
-            old = cluster.master()
+        with working_clients(cluster, tmp_path) as old:
             with subscriber_at(cluster.sentinels[old - 1]) as subscriber:
                 cluster.kill(old)
                 message = subscriber.get_message(timeout=60)["data"].decode()

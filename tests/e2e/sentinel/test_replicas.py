@@ -11,6 +11,7 @@ import pytest
 import redis
 from redis.sentinel import Sentinel
 
+from tests.e2e.conftest import PATIENT
 from tests.e2e.sentinel.rig import (
     DATABASE,
     FOLDER,
@@ -18,6 +19,7 @@ from tests.e2e.sentinel.rig import (
     NODE_FOLDER,
     SentinelCluster,
     installed_clients,
+    leader_of,
 )
 from tests.e2e.server import eventually, read_to_end
 
@@ -42,7 +44,9 @@ def make_cluster(folder, *options):
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with make_cluster(tmp_path_factory.mktemp("replicas")) as made:
+    """Its master stays the same. With long time-outs the first replica is awaited, and no pause ousts it."""
+    with make_cluster(tmp_path_factory.mktemp("replicas"), *PATIENT) as made:
+        eventually(lambda: made.master() == leader_of(made))
         yield made
 
 

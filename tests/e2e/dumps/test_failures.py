@@ -3,6 +3,7 @@
 import os
 import random
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import pytest
 
@@ -31,7 +32,10 @@ def fill(node, keys=KEYS):
 def spools(node):
     """Return the files without a name that the node has open in its folder."""
     folder = f"/proc/{node.process.pid}/fd"
-    links = [os.path.realpath(f"{folder}/{name}") for name in os.listdir(folder)]
+    links = []
+    for name in os.listdir(folder):
+        with suppress(FileNotFoundError):  # closed meanwhile
+            links.append(os.readlink(f"{folder}/{name}"))
     return [link for link in links if link.endswith("(deleted)") and ("/#" in link or "/spool-" in link)]
 
 

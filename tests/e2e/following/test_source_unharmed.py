@@ -39,6 +39,7 @@ def test_failover_chooses_the_real_replica(server, has_written, node, follow, tm
             if has_written:
                 source.incr("n")
                 tool.catch_up(source)
+                eventually(lambda: source.wait(1, 100))    # the stream may begin a second after a snapshot
                 assert source.wait(2, 1200) == 1
             source.execute_command("FAILOVER")
             eventually(lambda: source.info("replication")["role"] == "slave")
@@ -61,7 +62,7 @@ def test_the_import_alone_holds_up_neither_failover_nor_shutdown(server, node, f
         assert source.set("b", 1) and source.info("replication")["role"] == "master"
     assert "Lagging replica" not in (tmp_path / "source/output").read_text()
     tool.wait_for(lambda: "run it with that address" in tool.notes())
-    assert node.client().get("b") == b"1"
+    tool.wait_for(lambda: node.client().get("b") == b"1")
 
 
 @EACH_SERVER

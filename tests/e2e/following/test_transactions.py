@@ -16,10 +16,14 @@ LONG = pytest.mark.long
 
 
 def expire_unnoticed(source, *keys):
+    def now_us():
+        seconds, microseconds = source.time()
+        return 1_000_000 * seconds + microseconds
+
     for key in keys:
         source.set(key, "old", px=1)
-    now = source.time()
-    eventually(lambda: source.time() > (now[0], now[1] + 3000))
+    end_us = now_us() + 3000
+    eventually(lambda: now_us() > end_us)
 
 
 @pytest.mark.parametrize("server", ["redis-8.8", *[

@@ -1,5 +1,6 @@
 import os
 import time
+from contextlib import suppress
 
 import pytest
 
@@ -16,9 +17,15 @@ def opened(path, size, unlinked):
     return file
 
 
+def open_paths():
+    for descriptor in os.listdir("/proc/self/fd"):
+        with suppress(FileNotFoundError):          # it has been closed meanwhile
+            yield os.readlink(f"/proc/self/fd/{descriptor}")
+
+
 def wait_until_closed(folder):
     """No descriptor of this process leads into the folder."""
-    while any(str(folder) in os.path.realpath(f"/proc/self/fd/{fd}") for fd in os.listdir("/proc/self/fd")):
+    while any(str(folder) in path for path in open_paths()):
         time.sleep(0.01)
 
 

@@ -139,8 +139,13 @@ def test_a_script_without_end_is_killed(rig, script):
 
 def test_one_that_has_written_is_not_killed(rig):
     other, heard = rig.new_client(), []
-    rig.node.host.serve_while_busy = lambda: heard.append(str(other.run("SCRIPT", "KILL")))
-    rig.run("CONFIG", "SET", "busy-reply-threshold", 50)
+
+    def kill_after_the_write():
+        if rig.node.scripts.running.wrote:
+            heard.append(str(other.run("SCRIPT", "KILL")))
+
+    rig.node.host.serve_while_busy = kill_after_the_write
+    rig.run("CONFIG", "SET", "busy-reply-threshold", 1)
     assert rig.run("EVAL", "redis.call('set', 'a', 1) for i = 1, 3e7 do end return 'done'", 0) == b"done"
     assert heard and set(heard) == {heard[0]} and heard[0].startswith("UNKILLABLE")
 

@@ -10,7 +10,6 @@ import os
 import signal
 import socketserver
 import sys
-import threading
 
 
 def options():
@@ -50,7 +49,7 @@ def main():
     if misbehaves("STUBBORN"):
         signal.signal(signal.SIGTERM, signal.SIG_IGN)
     else:
-        signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=server.shutdown).start())
+        signal.signal(signal.SIGTERM, lambda *_: os._exit(0))      # it may come before there is a server
     with open(os.path.join(options()["dir"], "arguments.json"), "w") as file:
         json.dump([*sys.argv[1:], sys.stdin.read()], file)
     socketserver.ThreadingTCPServer.allow_reuse_address = True

@@ -1,9 +1,15 @@
 from tests.resp_kv.commands.replies import is_error, run_all
 
 
-def with_events(rig):
+def start_monitor(rig):
+    """The test's own commands are left out, since any of them may take 5 ms on a busy machine."""
     rig.run("CONFIG", "SET", "latency-monitor-threshold", "5")
+    rig.node.traffic.slow_usec = -1
     rig.run("LATENCY", "RESET")
+
+
+def with_events(rig):
+    start_monitor(rig)
     for ms in (4, 10, 30, 20):
         rig.node.latency.note("fsync", ms)
         rig.advance(1000)
@@ -19,8 +25,7 @@ def test_off_by_default(rig):
 def test_latest_and_history(rig):
     start = rig.node.now_ms // 1000
     with_events(rig)
-    assert [event for event in rig.run("LATENCY", "LATEST") if b"command" not in event[0]] == [
-        [b"fsync", start + 3, 20, 30], [b"flush", start + 4, 7, 7]]
+    assert rig.run("LATENCY", "LATEST") == [[b"fsync", start + 3, 20, 30], [b"flush", start + 4, 7, 7]]
     assert rig.run("LATENCY", "HISTORY", "fsync") == [
         [start + 1, 10], [start + 2, 30], [start + 3, 20]]
     assert rig.run("LATENCY", "HISTORY", "nosuch") == []
@@ -49,7 +54,7 @@ def test_reset(rig):
 
 
 def test_slow_commands_are_an_event(rig):
-    rig.run("CONFIG", "SET", "latency-monitor-threshold", "5")
+    start_monitor(rig)
     row = rig.node.commands[b"get"]
     rig.node.note_slow(row, 12_000, [b"GET", b"a"], rig.client.connection)
     rig.node.note_slow(row, 3_000, [b"GET", b"a"], rig.client.connection)

@@ -47,9 +47,11 @@ class Announcer:
             self.env.send_to(member, self.encoded(message, ticket, key, body))
 
     def send_held(self, ticket: Ticket, key: bytes, frame: bytes) -> None:
-        """The frame leaves with the writes of the pop. The origin can go by the receipt, if there is one."""
+        """The frame leaves with the writes of the pop. The origin can go by the receipt, if there is one,
+        and needs the frame only at a distance, to store it."""
+        skips_origin = ticket.has_receipt and not self.roster.farthest_ms
         for member in self.roster.plan_for(key).replicas:
-            if member != self.roster.me and not (member == ticket.origin and ticket.has_receipt):
+            if member != self.roster.me and not (member == ticket.origin and skips_origin):
                 send_soon(self.env, member, frame)
 
     def holders_of(self, key: bytes) -> list[int]:

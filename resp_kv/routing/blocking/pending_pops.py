@@ -25,9 +25,10 @@ of times. A leader that still reaches the origin refuses a RECLAIM.
 **Without a receipt** the undo is an ordinary command, which the replicas take turns to run (plain_undo.py).
 While that takes long, its replica repeats RETURNED, which restarts the wait of the others.
 
-The other nodes store a pop with a receipt only when they have held it for POP_STORE. To store each at once
+Near replicas store a pop with a receipt only when they have held it for POP_STORE. To store each at once
 would cost every wake-up two writes on each replica. It would also let any replica that dies under load bring
-back delivered pops, which are delivered again if their origin has restarted meanwhile.
+back delivered pops, which are delivered again if their origin has restarted meanwhile. At a distance each
+pop is undelivered for round trips, so the replicas store HELD as it comes, ahead of the pop in the same log.
 
 An element is lost only if the disk of the node that popped it forgets HELD while another disk keeps the pop,
 and the other nodes that know of the pop die before they have stored it.
@@ -225,6 +226,10 @@ class PendingPops:
         if body and ticket.has_receipt:
             self.receive_delivered(member, ticket, key, body, fields)
         self.hold(self.pop_in(ticket, key, body, fields))
+        if self.roster.farthest_ms and ticket.has_receipt:
+            pop = self.pops.get(ticket)
+            if pop is not None and pop.stored is None:
+                self.store(pop)
 
     def receive_delivered(self, member: int, ticket: Ticket, key: bytes, body: bytes, fields: Any) -> None:
         for delivered in tickets_in(body, ticket):

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import redis
 
+from resp_kv.config.sentinel import TOOL_NAME
 from tests.e2e import forking
 from tests.e2e.guide import Guide
 from tests.e2e.server import ROOT, Node, eventually
@@ -57,7 +58,8 @@ class Production(contextlib.ExitStack):
             protocol=3, decode_responses=True, **options))
 
     def wait_for_state(self, number, state):
-        client, wanted = self.client(), (f"127.0.0.{number}:{self.port}", state)
+        """A master that hears no majority for a moment closes all connections but those of the tools."""
+        client, wanted = self.client(client_name=TOOL_NAME), (f"127.0.0.{number}:{self.port}", state)
         eventually(lambda: wanted in [(row["address"], row["state"])
                                       for row in client.execute_command("KV.NODES")])
 

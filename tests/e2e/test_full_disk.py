@@ -79,13 +79,18 @@ def add_ballast(nodes):
                 file.write(bytes(1 << 16))
 
 
-def keep_full(nodes):
-    """Add ballast until the nodes are full, and have no log left whose flush would make room."""
-    def is_settled(node):
-        with node.client() as client:
-            info = client.info("engine")
-        return info["disk_full"] and not info["sealed_bytes"] and info["log_bytes"] < 1 << 18
+def is_settled(node):
+    """Return whether a node is full, and no flush, compaction or removal of a file is about to make room."""
+    with node.client() as client:
+        info = client.info("engine")
+    suffixes = [path.suffix for path in node.data.iterdir()]
+    return (info["disk_full"] and info["log_bytes"] < 1 << 18
+            and not info["sealed_bytes"] and not info["compactions_running"]
+            and suffixes.count(".log") <= 1 and suffixes.count(".sst") == info["tables"])
 
+
+def keep_full(nodes):
+    """Add ballast until the nodes are full, and stay so."""
     eventually(lambda: add_ballast(nodes) or all(map(is_settled, nodes)))
     eventually(lambda: add_ballast(nodes) or all(map(is_full, nodes)))
 
@@ -96,7 +101,8 @@ def fill_all(nodes, add, database=0):
 
     def stays_full():
         """A flush or a compaction that is under way may free space."""
-        time.sleep(1)
+        eventually(lambda: is_settled(nodes[0]) or not is_full(nodes[0]))
+        time.sleep(1)                      # for the node's next looks at its disk
         if is_full(nodes[0]):
             return True
         keys.extend(key for key in fill(nodes, add, database) if key not in keys)

@@ -27,6 +27,8 @@ def verdict(command, node):
 
 
 def halts(node):
+    """The signal reaches only the logs that the node leads at that moment."""
+    node.process.send_signal(signal.SIGWINCH)
     with suppress(redis.RedisError), node.client() as client:
         client.incr("tries")
     return LOGGED in node.log
@@ -43,7 +45,6 @@ def test_a_leader_halts_until_it_is_restarted(tmp_path):
         eventually(lambda: accepted(lambda: idle.set("n", 41)))
         assert metrics(port)["resp_kv_halted"] == 0 and idle.info("cluster")["broken_invariant"] == ""
 
-        victim.process.send_signal(signal.SIGWINCH)
         eventually(lambda: halts(victim))
         assert other.client().incr("n") == 42
         with pytest.raises(redis.ConnectionError):

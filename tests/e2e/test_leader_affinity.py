@@ -1,5 +1,7 @@
 """Real nodes agree on the favoured node, and go on without it."""
 
+import itertools
+
 from tests.e2e.cluster import Cluster
 from tests.e2e.server import eventually
 
@@ -14,16 +16,21 @@ def count_up(client):
 
 
 def test_the_node_with_the_clients_leads_everything_until_it_dies(tmp_path):
+    def leads_alone():
+        """Only a command moves a leader, and a former one may hear of that after the reply."""
+        assert count_up(first) == {next(rounds)}
+        shown = [client.info("cluster") for client in (second, third)]
+        favoured = {info["favoured_node"] for info in shown}
+        assert favoured <= {"none", f"127.0.0.1:{cluster[0].port}"}
+        return "none" not in favoured and not any(info["commit_logs_led"] for info in shown)
+
+    rounds = itertools.count(1)
     with Cluster(tmp_path, "--leader-affinity-rate", "100") as cluster:
         first, second, third = clients = cluster.clients()
         assert [client.info("cluster")["favoured_node_changes"] for client in clients] == [0] * 3
-        eventually(lambda: count_up(first) and second.info("cluster")["favoured_node"] != "none")
-        [count] = count_up(first)
-        assert second.info("cluster")["favoured_node"].endswith(f":{cluster[0].port}")
-        # A majority elects, so a former leader may hear of it after the commands have been answered.
-        eventually(lambda: [each.info("cluster")["commit_logs_led"] for each in (second, third)] == [0, 0])
+        eventually(leads_alone)
         cluster.kill(0)
         cluster.wait_for_loss(0)
-        assert count_up(second) == {count + 1}
+        assert count_up(second) == {next(rounds)}
         for client in clients:
             client.close()

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from tests.e2e.server import eventually
+from tests.e2e.test_returning_nodes import whole_row
 from tests.e2e.test_unnoticed_failover import DATABASES, FAULTS, NAMES, cluster, nodes, ranked
 
 __all__ = ["cluster", "nodes"]
@@ -42,11 +43,18 @@ def go_on(sent, publishers):
                or all(len(one) >= goal for one, goal in zip(sent, goals, strict=True)), 60)
 
 
+def sees_one_behind(node):
+    return node.client().info("cluster")["partitions_behind"] or (
+        b"behind" in whole_row(node)["standing"].values())
+
+
 @DATABASES
 @pytest.mark.parametrize("fault", ["kill", "freeze"])
 def test_every_message_arrives_once_and_in_its_order(cluster, database, fault):
     name, stop, sent = next(NAMES), threading.Event(), [[] for _ in range(PUBLISHERS)]
     victim, *others = ranked(cluster, database, name)
+    # The victim of the test before takes the lead back when it has caught up, which is a handover too.
+    eventually(lambda: not any(map(sees_one_behind, cluster.nodes)))
     subscribers = [cluster[number].client().pubsub() for number in others]
     for subscriber in subscribers:
         subscriber.subscribe(name)

@@ -1,5 +1,6 @@
 """metrics-port: what Prometheus reads, whether the node is well, and what strangers send there."""
 
+import contextlib
 import http.client
 import re
 import shutil
@@ -55,8 +56,9 @@ def test_strangers(make_node, words):
     node = make_node("--metrics-port", str(port))
     for _ in range(3):
         with socket.create_connection(("127.0.0.1", port), 30) as sock:
-            sock.sendall(words)
-            sock.shutdown(socket.SHUT_WR)
+            with contextlib.suppress(OSError):             # the node may have reset the connection already
+                sock.sendall(words)
+                sock.shutdown(socket.SHUT_WR)
             reply = read_to_end(sock)
             assert reply == b"" or reply.startswith(b"HTTP/1.1 4")
     silent = [socket.create_connection(("127.0.0.1", port), 30) for _ in range(40)]

@@ -16,7 +16,7 @@ import time
 import pytest
 import redis
 
-from tests.e2e.cluster import FEW_PARTITIONS, Cluster, seen_by
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted, seen_by
 from tests.e2e.conftest import in_databases
 from tests.e2e.load import Load
 from tests.e2e.network import Network, why_not
@@ -88,6 +88,11 @@ def refused(client, *words):
     return said.startswith("NOQUORUM") and "nothing was done" in said
 
 
+def first_values(client, keys):
+    """Return the first reply that is no error: a connection that has outlasted a cut may yet end."""
+    return eventually(lambda: accepted(lambda: client.mget(keys)))
+
+
 def same_everywhere(cluster, values):
     """Each replica has these values itself."""
     for node in cluster.nodes:
@@ -157,7 +162,7 @@ def test_a_minority_takes_nothing_and_shows_nothing(kind, placement, request):
         assert refused(inside, "SET", f"mine {number}", "1")
     strict.network.heal()
     strict.wait_for("ok")
-    assert inside.mget(keys) == [b"new"] * 20
+    assert first_values(inside, keys) == [b"new"] * 20
     assert inside.exists(*[f"mine {number}" for number in range(20)]) == 0
     same_everywhere(strict, {key: b"new" for key in keys})
 
@@ -200,7 +205,7 @@ def test_a_delete_on_one_side_stays(sloppy):
     assert sum(outside.delete(key) for key in keys) == 30
     sloppy.network.heal()
     sloppy.wait_for("ok")
-    assert inside.mget(keys) == [None] * 30
+    assert first_values(inside, keys) == [None] * 30
     same_everywhere(sloppy, {key: None for key in keys})
 
 
@@ -214,8 +219,7 @@ def test_counters_of_the_majority_are_exact(strict):
     for _ in range(50):
         done += 1
         assert client.incr(key) == done
-    strict.network.heal()
-    strict.wait_for("ok")
+    whole(strict)
     assert strict[2].client().incr(key) == done + 1
 
 

@@ -216,6 +216,7 @@ def test_the_start_after_a_failed_fsync_is_suspect(cluster, ending):
     disk.fail("sync")
     take_locks(cluster[1], 0)
     eventually(lambda: "fsync of the log failed" in cluster[0].log)
+    eventually(lambda: not (cluster[0].data / UNSYNCED_FILE).read_bytes())     # emptied after that line
     disk.mend()
     getattr(cluster[0], ending)()
     cluster.start(0)

@@ -133,10 +133,9 @@ def test_what_is_wrong_is_said_once(pair, tmp_path):
 
 
 def test_one_leaves_and_another_machine_comes(pair, tmp_path):
-    found = processes(pair)
-    client = found[min(found)]
-    client.mset({f"k{number}": number for number in range(100)})
     last = redis.Redis(port=pair.port + 2)
+    [client] = [each for pid, each in processes(pair).items() if pid != process_of(last)]
+    client.mset({f"k{number}": number for number in range(100)})
     last.execute_command("KV.LEAVE")
     eventually(lambda: "process 2 has left the cluster" in pair.log)
     secret, bus_port = (pair.data / "secret").read_text().strip(), pair.port + 10_000

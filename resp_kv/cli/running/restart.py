@@ -10,7 +10,7 @@ from resp_kv.cli.asking import Connection, LoginRefused, MissingRight, NoAnswer,
 from resp_kv.cli.connecting.causes import Rejected
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import progress, tell
-from resp_kv.cli.running.status import Sight, info_of, look
+from resp_kv.cli.running.status import Sight, info_of, is_joining, look
 from resp_kv.cli.running.upgrade import next_step
 from resp_kv.shell import rehearsal
 
@@ -86,6 +86,8 @@ def hindrance(sight: Sight) -> str:
                if int(info.get("repair_partitions_refilling", 0))]
     if sight.failures:
         return str(next(iter(sight.failures.values())))
+    if joining := [address for address, info in sight.told.items() if is_joining(info)]:
+        return f"{joining[0]} is still joining"
     if copying:
         return f"{copying[0]} is copying data from the others"
     if sight.hints:

@@ -139,6 +139,12 @@ def is_member(info):
     return "1" in (info.get("cluster_enabled"), info.get("cluster_standalone"))
 
 
+def is_joining(info: Mapping[str, str]) -> bool:
+    """Return whether this is the INFO of a node that has no confirmed topology yet. One with an empty disk
+    gossips meanwhile, so the others take it for up. Every release adds this field when it has joined."""
+    return is_member(info) and "coordinated_reads" not in info
+
+
 def by_address(member):
     """A sort key that puts 10.0.0.9 before 10.0.0.10."""
     return len(member["address"]), member["address"]
@@ -201,6 +207,8 @@ def complaints_about_member(sight, address, member):
     elif member.get("state") == "unreachable":
         yield (f"{address} answers clients, but {sight.adviser.at} cannot reach it: check the network "
                "between them, and the firewall of its bus port")
+    elif not sight.unformed and is_joining(sight.told.get(address, {})):
+        yield f"{address} is still joining, and serves no keys: keep the other nodes running"
 
 
 def complaints_about(address, info):

@@ -4,14 +4,14 @@ import json
 
 import pytest
 
-from resp_kv.cli.running import status
+from resp_kv.cli.running import restart, status
 from resp_kv.cli.running.advice import Adviser
 
 NODES = ("10.0.0.1:6379", "10.0.0.2:6379")
 HINTS = {NODES[0]: 5, NODES[1]: 2}
 INFO = ("cluster_enabled:1\r\nrefused:\r\nstep_error:\r\ndisk_total_bytes:100\r\ndisk_free_bytes:90\r\n"
         "uptime_in_seconds:1\r\ninstantaneous_ops_per_sec:0\r\nconnected_clients:1\r\nused_memory_rss:1\r\n"
-        "table_bytes:0\r\nlog_bytes:0\r\nresp_kv_version:0.2.0\r\n")
+        "table_bytes:0\r\nlog_bytes:0\r\nresp_kv_version:0.2.0\r\ncoordinated_reads:0\r\n")
 
 
 class Answering:
@@ -89,6 +89,16 @@ def test_a_cluster_with_too_few_copies_is_not_healthy(monkeypatch, capsys, facts
     assert status.status(NODES[0], "", as_json=True, watch=False) == 2
     shown = json.loads(capsys.readouterr().out)
     assert not shown["healthy"] and said in shown["attention"][0]
+
+
+def test_a_member_that_is_up_but_has_not_joined_yet_is_waited_for():
+    info = dict(line.split(":") for line in INFO.splitlines())
+    sight = status.Sight({node: {"state": "up"} for node in NODES}, {node: dict(info) for node in NODES})
+    assert not list(status.complaints(sight)) and not restart.hindrance(sight)
+    del sight.told[NODES[1]]["coordinated_reads"]
+    [said] = status.complaints(sight)
+    assert said.startswith("10.0.0.2:6379 is still joining")
+    assert restart.hindrance(sight) == "10.0.0.2:6379 is still joining"
 
 
 def test_a_narrow_terminal_shows_whole_addresses(monkeypatch, capsys):

@@ -16,6 +16,14 @@ from tests.e2e.cluster import Cluster
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import free_port
 
+HOLD_REQUEST = """(text) => {
+  const send = fetch;
+  window.fetch = async (url, options) => {
+    if (options?.body?.includes(text)) await new Promise((resolve) => { window.release = resolve; });
+    return send(url, options);
+  };
+}"""
+
 
 class Page:
     """The console of a node, as another program sees it."""
@@ -227,6 +235,30 @@ def test_the_version_that_is_kept_keeps_its_expiry_time(browser, make_page):
     page.get_by_role("button", name="Keep this one").first.click()
     eventually(lambda: len(client.execute_command("KV.GET", "session")[1]) == 1)
     assert 0 < client.ttl("session") <= 1000
+    page.close()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["KV.SET", "KV.GET"])
+def test_a_late_answer_does_not_replace_the_key_that_was_entered_since(browser, make_page, command):
+    def enter(key):
+        page.get_by_role("textbox").fill(key)
+        page.keyboard.press("Enter")
+        page.locator("#versions").get_by_text(f"value of {key}").first.wait_for()
+
+    node, console = make_page("--cluster-enabled", "yes")
+    for key in "first", "first", "second":
+        node.client().execute_command("KV.SET", key, f"value of {key}", "CONTEXT", "")
+    page = browser.new_page()
+    page.goto(console.url)
+    enter("first")
+    page.evaluate(HOLD_REQUEST, f'["{command}","first"')
+    page.get_by_role("button", name="Keep this one").first.click()
+    eventually(lambda: page.evaluate("() => 'release' in window"))
+    enter("second")
+    page.evaluate("() => { document.activeElement.blur(); release(); }")
+    page.locator("#key:focus").wait_for()          # the button's work has ended
+    assert "value of second" in page.locator("#versions").inner_text()
     page.close()
 
 

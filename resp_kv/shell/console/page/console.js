@@ -400,13 +400,18 @@ async function askIn(database, commands) {
   return answers;
 }
 
+// Answers may come in any order, and only those of the latest lookup are shown.
+let latestLookup = 0;
+
 // The context is read first: resolving must not replace a version that was never shown.
 async function lookAtKey(key, database) {
+  const lookup = ++latestLookup;
   at("versions").replaceChildren();
   const [value, where, versions, nodes, kind] = await askIn(database, [
     ["KV.GET", key], ["KV.WHERE", key], ["KV.VERSIONS", key], ["KV.NODES"], ["TYPE", key]]);
+  const [plain] = where.error ? await askIn(database, [["GET", key]]) : [];
+  if (lookup !== latestLookup) return;
   if (where.error) {
-    const [plain] = await askIn(database, [["GET", key]]);
     if (kind.error) throw new Error(kind.error);
     write(at("where"), kind.value === "none" ? "There is no such key." : `A ${kind.value} on this node alone.`);
     at("versions").replaceChildren(...(plain.value ? [made("pre", plain.value)] : []));
@@ -437,7 +442,7 @@ function card(key, database, version, names, context) {
       const left = Math.max(1, Math.round(version.ttl - (performance.now() - shown)));
       const [answer] = await askIn(database, [version.value === null ? ["KV.DEL", key, "CONTEXT", context]
         : ["KV.SET", key, version.value, "CONTEXT", context, ...(version.ttl > 0 ? ["PX", `${left}`] : [])]]);
-      await lookAtKey(key, database);
+      if (box.isConnected) await lookAtKey(key, database);
       at("key").focus();
       if (answer.error) write(at("where"), answer.error);
     });

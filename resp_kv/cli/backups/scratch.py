@@ -5,6 +5,7 @@ listen on the loopback interface, with a password that is drawn for the occasion
 """
 
 import contextlib
+import errno
 import os
 import random
 import secrets
@@ -13,6 +14,7 @@ import signal
 import socket
 import tempfile
 import time
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
@@ -45,7 +47,8 @@ def running(target, point, folder, port, check=lambda folder: None):
     `check` is called with the folder of each node before any of them starts."""
     with contextlib.ExitStack() as afterwards:
         home = Path(afterwards.enter_context(temporary(folder)))
-        layout = fetch_cluster(target, point, home, port or free_ports(len(members_at(point))))
+        port = port or afterwards.enter_context(reserved_ports(len(members_at(point))))
+        layout = fetch_cluster(target, point, home, port)
         password = secrets.token_hex(16)
         budgets = () if SystemLimits().read().source else SMALL_BUDGETS
         layout = replace(layout, settings=(*layout.settings, *SETTINGS, *budgets, f"requirepass {password}"),
@@ -159,10 +162,30 @@ def temporary(folder):
 
 def free_ports(count):
     """The first of so many in a row whose bus ports are free, too."""
+    with reserved_ports(count) as first:
+        return first
+
+
+@contextlib.contextmanager
+def reserved_ports(count: int) -> Iterator[int]:
+    """Give the first of so many free ports in a row, and keep other restores from choosing them. Nothing
+    listens on them until the backup is fetched. Raises Failure."""
     for first in random.sample(PORTS, len(PORTS)):
-        if all(is_free(port) and is_free(port + BUS_OFFSET) for port in range(first, first + count)):
-            return first
+        with contextlib.ExitStack() as locks:
+            if all(reserve(port, locks) and is_free(port) and is_free(port + BUS_OFFSET)
+                   for port in range(first, first + count)):
+                yield first
+                return
     raise Failure(f"found no {count} free ports in a row: name the first with --port")
+
+
+def reserve(port: int, locks: contextlib.ExitStack) -> bool:
+    """Return False if another restore has the port. The lock is an abstract socket, so it leaves no file."""
+    try:
+        locks.enter_context(socket.socket(socket.AF_UNIX)).bind(f"\0{PREFIX}{port}")
+    except OSError as error:
+        return error.errno != errno.EADDRINUSE
+    return True
 
 
 def is_free(port):

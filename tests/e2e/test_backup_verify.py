@@ -9,6 +9,7 @@ from typer.testing import CliRunner
 
 from resp_kv.cli.app import app
 from resp_kv.cli.backups.points import written
+from tests.e2e.cleanup import wait_for_cleanup
 from tests.e2e.server import Node
 from tests.e2e.test_backup import pass_time, run
 from tests.rot import flip
@@ -28,6 +29,7 @@ def original(tmp_path_factory):
         client.set("patched", VALUE)
         client.expire("patched", 9000)
         then = written(pass_time(client))
+        wait_for_cleanup(node)
         assert [path.read_bytes()[8] for path in node.data.glob("*.log")] == [2]
         client.flushall()
         node.restart()

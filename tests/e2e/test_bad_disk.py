@@ -12,6 +12,7 @@ import redis
 
 from tests.e2e import cold_load, forking
 from tests.e2e.bad_disk import BadDisk, OnBadDisks
+from tests.e2e.cleanup import wait_for_cleanup
 from tests.e2e.cluster import FEW_PARTITIONS, accepted
 from tests.e2e.counters import UNHARMED
 from tests.e2e.sentinel.rig import DATABASE, NAME, SentinelCluster, leader_of
@@ -175,6 +176,7 @@ def test_the_leader_gives_up_its_work_and_returns(cluster, fault):
 
 def test_a_bad_sector_costs_no_error_and_is_mended(cluster):
     victim, _ = victim_and_others(cluster)
+    wait_for_cleanup(victim)               # its restart may have begun a compaction
     table = max(victim.data.glob("*.sst"), key=lambda path: path.stat().st_size)
     middle = table.stat().st_size // 2
     with load_on(cluster, cluster.nodes, cold_load.ALL, follows_maps=True) as load:

@@ -14,7 +14,7 @@ import pytest
 import redis
 
 from tests.e2e.certificates import make_certificates, needs_openssl, tls_options
-from tests.e2e.cluster import accepted
+from tests.e2e.cluster import accepted, reached_by
 from tests.e2e.conftest import tool
 from tests.e2e.sentinel.rig import SentinelCluster
 from tests.e2e.server import eventually
@@ -294,7 +294,7 @@ def test_a_standalone_cluster_with_tls_is_busy_like_one_redis(tmp_path):
         for node in cluster.nodes:
             node.wait_until_up()
         for client in cluster.clients():
-            eventually(lambda client=client: accepted(client.flushall))
+            eventually(lambda client=client: accepted(client.flushall) and len(reached_by(client)) == 3)
         use_threshold(cluster, 2000)
         leader, follower, third = leader_first(cluster, 0)
         master, link = cluster.master(), link_to(third, 5)

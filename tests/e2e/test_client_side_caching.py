@@ -9,13 +9,14 @@ from tests.e2e.server import eventually
 pytestmark = pytest.mark.slow
 
 
-def check_cache(reading, writing, db):
+def check_cache(reading, writing, db, catch_up=lambda: None):
     def gets():
         return reading.client().info("commandstats")["cmdstat_get"]["calls"]
 
     reader, writer = reading.client(db=db, protocol=3, cache_config=CacheConfig()), writing.client(db=db)
     writer.set("key", "old")
     writer.hset("hash", "field", "old")
+    catch_up()                             # a replica that stores the SET after the read would invalidate it
     assert reader.get("key") == reader.hget("hash", "field") == b"old"
     before = gets()
     assert [reader.get("key") for _ in range(10)] == [b"old"] * 10 and gets() == before
@@ -36,4 +37,4 @@ def test_on_one_node(make_node):
 def test_on_three_nodes(tmp_path):
     with Cluster(tmp_path) as cluster:
         for db in 0, 1:
-            check_cache(cluster[db], cluster[2], db)
+            check_cache(cluster[db], cluster[2], db, cluster.catch_up)

@@ -196,10 +196,10 @@ def test_a_store_from_the_future_is_healed(cluster, clock):
 
 
 def restart(cluster, clock):
-    for number in range(3):
-        if cluster[number] in cluster.running():
-            cluster.kill(number)
-        cluster[number].start(wait=False, env=clock.environment)
+    for node in cluster.running():         # all of them first, or a new process could learn the old time
+        node.kill()
+    for node in cluster.nodes:
+        node.start(wait=False, env=clock.environment)
     for node in cluster.nodes:
         node.wait_until_up()
     cluster.wait_for("ok")

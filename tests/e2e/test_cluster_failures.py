@@ -43,9 +43,10 @@ def cluster(nodes, placement):
 
 
 def master_key(cluster, number):
-    """A key that a node is preferred coordinator of."""
-    mine = [(first, last) for first, last, (_, port, *_) in cluster[0].link().value(
-        b"CLUSTER", b"SLOTS") if port == cluster[number].port]
+    """A key that a node is preferred coordinator of. One that was down has no slots at first."""
+    link = cluster[0].link()
+    mine = eventually(lambda: [(first, last) for first, last, (_, port, *_) in link.value(
+        b"CLUSTER", b"SLOTS") if port == cluster[number].port])
     return next(key for key in (b"key:%d" % count for count in itertools.count())
                 if any(first <= slot_of(key) <= last for first, last in mine))
 
@@ -115,7 +116,7 @@ def test_a_new_topology_comes_under_load(cluster):
     assert load.errors == [], cluster.logs
     for node in cluster.nodes:
         load.check(node.client())
-        assert from_json((node.data / "cluster.json").read_bytes()) == newer
+        eventually(lambda node=node: from_json((node.data / "cluster.json").read_bytes()) == newer)
 
 
 @in_databases()
@@ -177,7 +178,7 @@ def test_levels_that_need_the_dead_one_are_refused_in_words(cluster):
 @in_databases()
 def test_two_of_three_dead(cluster):
     client = cluster[0].client()
-    client.set("a", "1")
+    client.execute_command("KV.SET", "a", "1", "LEVEL", "ALL")     # a majority need not include the survivor
     cluster.kill(1)
     cluster.kill(2)
     cluster.wait_for_loss(1, 2)

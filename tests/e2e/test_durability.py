@@ -14,6 +14,7 @@ import pytest
 import redis
 
 from tests.e2e.bad_disk import BadDisk
+from tests.e2e.cleanup import wait_for_cleanup
 from tests.e2e.server import Node, eventually, read_to_end
 from tests.e2e.small_disk import small_disk
 from tests.e2e.torture import Round
@@ -106,7 +107,7 @@ def test_a_second_start_on_the_same_port_or_data_is_refused(make_node):
 
 
 def test_a_torn_last_record_is_cut_and_logged(make_node):
-    node = make_node()
+    node = make_node("--appendfsync", "no")        # the loss of a record that was synced may count as damage
     for cut in (1, 7, 100):
         client = node.client()
         client.flushall()
@@ -248,6 +249,7 @@ def test_a_node_starts_on_a_full_disk(full_soon):
         acknowledged = {f"key:{i}": os.urandom(2000) for i in range(2000)}
         client.mset(acknowledged)
         client.save()                      # a flush after the start could make room
+        wait_for_cleanup(node)             # and so could the removal of the old log
         acknowledged["in the log"] = b"1"
         client.set("in the log", b"1")
         node.kill()
@@ -282,6 +284,7 @@ def test_all_files_are_for_the_user_of_the_server_alone(make_node, tmp_path):
     table = min(node.data.glob("*.sst"))
     table.chmod(0o644)                     # as an older version has made it
     node.restart()
+    node.kill()                            # so that no temporary file vanishes from the list
     made = [node.data, *node.data.rglob("*"), tmp_path / "node0" / "node.log"]
     assert any("checkpoint" in path.parts for path in made) and len(made) > 8
     assert [path for path in made if path.stat().st_mode & 0o077] == []

@@ -56,7 +56,8 @@ def children_of(pid):
 
 
 def run_id(port):
-    with contextlib.suppress(redis.ConnectionError), redis.Redis(port=port, retry=None) as client:
+    client = redis.Redis(port=port, retry=None, socket_timeout=TIMEOUT_S)
+    with contextlib.suppress(redis.ConnectionError), client:
         return client.info("server")["run_id"]
 
 

@@ -7,7 +7,7 @@ One process, one epoll set, one command under way per connection. Two ways to dr
              when it was due: one that waited behind a slow one is slow itself (Schroeder, Wierman,
              Harchol-Balter, "Open Versus Closed", 2006)
 
-A command that is not answered within CLIENT_TIMEOUT_S, or whose connection breaks, has an unknown outcome.
+A command that is not answered within `timeout_s`, or whose connection breaks, has an unknown outcome.
 Its connection is opened again at the next node, as clients with a list of nodes do, and its node is left
 alone for AVOID_S. Nothing is sent twice.
 
@@ -52,6 +52,7 @@ class Spec:
     write_share: float = 0.5
     prefix: str = "k"
     past: "History" = None                               # of the runs before
+    timeout_s: float = CLIENT_TIMEOUT_S
 
 
 @dataclass
@@ -144,7 +145,7 @@ class Load:
         sock.setblocking(False)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         connection.sock, connection.connecting, connection.received = sock, True, b""
-        connection.expires = time.monotonic() + CLIENT_TIMEOUT_S
+        connection.expires = time.monotonic() + self.spec.timeout_s
         sock.connect_ex(tuple(self.spec.addresses[connection.node]))
         self.by_fd[sock.fileno()] = connection
         self.epoll.register(sock, select.EPOLLOUT)
@@ -216,7 +217,7 @@ class Load:
             connection.floor = self.acknowledged.get(key, 0)
             text = b"*2\r\n$3\r\nGET\r\n$%d\r\n%s\r\n" % (len(key), key)
         connection.key, connection.busy, connection.due = key, True, due
-        connection.expires = now + CLIENT_TIMEOUT_S
+        connection.expires = now + self.spec.timeout_s
         try:
             connection.sock.send(text)
         except OSError as error:

@@ -27,6 +27,7 @@ after-seconds = 2
 pause-seconds = 1
 """
 LONGEST_S = 200
+CLIENT_TIMEOUT_S = 10          # longer than the nodes' own time-outs, whose errors fail the test
 
 
 @pytest.fixture
@@ -51,7 +52,8 @@ def autoscaler(cluster, tmp_path):
 def under_load(cluster, rate, past, wait):
     """What clients saw until `wait()` was over."""
     addresses = [("127.0.0.1", cluster.port_of(number)) for number in (1, 2, 3)]
-    load = Running(Spec(addresses, LONGEST_S, seed=rate, rate=rate, keys_each=50, past=past))
+    load = Running(Spec(addresses, LONGEST_S, seed=rate, rate=rate, keys_each=50, past=past,
+                        timeout_s=CLIENT_TIMEOUT_S))
     try:
         wait()
     finally:

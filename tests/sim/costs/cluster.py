@@ -12,11 +12,13 @@ fails unless the test does it, through `machines` and `network`.
 
 from contextlib import contextmanager, nullcontext
 from dataclasses import replace
+from unittest.mock import patch
 
 from cluster.placement.databases import numbers_of
 from cluster.placement.document import found
 from cluster.placement.keys import stored_key
 from cluster.storage.keyspace import Keyspace
+from resp_kv.commands.messages import report
 from tests.invariants import no_broken_invariant
 from tests.resp_kv.replicated import WAIT_TURN
 from tests.resp_kv.rig import ReplyError
@@ -153,7 +155,7 @@ def simulated(dcs, round_trip_ms=0, replication=None, partitions=4, settings=Non
         "resent": 1, "gossip": True, "gossip_ms": 1000, "write_ms": 2000, "sloppy": True,
         "log_bytes": 4 << 20, "repair_interval_ms": 600_000, "heal_ms": 1 << 30, "first_ms": 1 << 29,
         **changes})
-    with no_broken_invariant(), no_logged_exception():
+    with no_broken_invariant(), no_logged_exception(), patch.object(report, "REPORTS_TIMES", False):
         cluster = SimulatedCluster(options, replication or options.founders, partitions, settings or {},
                                    keep_trace)
         try:

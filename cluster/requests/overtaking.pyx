@@ -136,10 +136,14 @@ cdef class Overtaking(Arbiter):
         return TELL_SENDER if is_stamped_elsewhere(write) else KEEP_STAMP
 
     cdef Step after_far_round(self, Write write) except *:
-        """This node's clock has followed each answer, so a new stamp passes all that those replicas had."""
+        """This node's clock has followed each answer, so a new stamp passes all that those replicas had.
+
+        A write that is replaced at the lease holder only has to pass what may have bypassed that. It does not
+        compete with later commands, which would overtake each of its rounds."""
         cdef Tally tally = write.tally
         cdef uint32_t heard = tally.acks | tally.older
-        if not tally.need.possible(heard, tally.open) or self.may_meet_unlogged(write):
+        if not tally.need.possible(heard, tally.open) or (
+                self.may_meet_unlogged(write) and not self.writes.is_replaced_here(write)):
             return STAMP_AND_STORE
         return STAMP_FINALLY if tally.need.met(heard) else AWAIT_ANSWERS
 

@@ -8,8 +8,9 @@ again (overtaking.pyx; on a model 1.02 rounds a SET with clocks half a second ap
 an earlier round is not counted in a later one: acknowledgements name the stamp.
 
 A write that the holder of a read lease has taken is not stamped again. The holder had all that was
-acknowledged, so whatever is newer came later; and clients may have read the write there already. At other
-levels than QUORUM it is stamped again only while nothing has followed it at the holder.
+acknowledged by a majority, so whatever of that is newer came later; and clients may have read the write there
+already. Other levels than QUORUM may have to pass the writes of a minority, too. There it is stamped again
+while nothing has followed it at the holder, or if a replica reports such a write (leases/bypasses.pyx).
 
 Sources: DeCandia et al., "Dynamo", 2007, section 4.5.
 """
@@ -24,6 +25,7 @@ from cluster.bus.wire cimport (
 )
 from cluster.centre_relay.fanout cimport ask_replicas
 from cluster.errors import StoreError
+from cluster.leases.bypasses cimport BYPASSED, note_versions, note_write
 from cluster.leases.coverage cimport AT_HOLDER, has_all
 from cluster.leases.grants cimport VETO
 from cluster.quorum.tally cimport Tally
@@ -280,6 +282,8 @@ cdef class Writes(Course):
             self.commits.refused(request)
             self.leases.drop(request.plan.partition)
             return REFUSED_HERE
+        if request.level != QUORUM and request.plan.partition >= 0:
+            note_own_write(self, request)
         if answer == STAGED and request.owner != SENDERS_STAMP:
             # Another replica may have the write. If the staged command fails, the next leader may read it.
             self.env.call_later(STAGED_LOOK_MS, partial(self.go_on, request))
@@ -330,7 +334,7 @@ cdef class Writes(Course):
         cdef Version change
         clear_header(&header)
         header.request, header.sent_hlc = request.id, self.clock.last
-        header.hlc, header.actor = request.hlc, request.actor
+        header.hlc, header.actor, header.level = request.hlc, request.actor, request.level
         header.deadline_ms, header.since = request.deadline_ms, request.plan.since
         header.flags, header.silent = flags | (TOMBSTONE if request.tombstone else 0), <uint16_t>silent
         if request.changes is None:
@@ -343,7 +347,7 @@ cdef class Writes(Course):
             body = bundle_body(request.changes)
             return make_frame(BUNDLE, <Header*>&header, request.key, SLOT_BYTES, body, len(body))
         header.flags |= AWAITED
-        header.level, header.unheard = request.level, unheard
+        header.unheard = unheard
         return make_frame(WRITE, <Header*>&header, request.key, len(request.key), body, len(body))
 
     # -- answers ------------------------------------------------------------------------------
@@ -376,7 +380,7 @@ cdef class Writes(Course):
             request.expose(FINAL)
         if (request.taken_by & bit or request.owner == LOGGED_STAMP) and status in (SUPERSEDED, BESIDE):
             status = APPLIED               # something newer has come since
-        elif status == SUPERSEDED and (request.exposure == FINAL or self.is_replaced_here(request)):
+        elif status == SUPERSEDED and (request.exposure == FINAL or is_followed(self, request, &ack)):
             status, request.beat = APPLIED, 0      # no mark: that replica has something that this one lacks
         if status == APPLIED or (status == BESIDE and not request.flags & SOLE):
             tally.take(bit)
@@ -496,6 +500,23 @@ cdef inline int count_key(Writes writes, const char* key, int change) except -1:
     if writes.under_way[place] < 0:
         writes.env.halt("more writes of a key have ended than were under way")
     return 0
+
+
+cdef int note_own_write(Writes writes, Write request) except -1:
+    if request.changes is not None:
+        return note_versions(writes.leases, request.changes, request.level, writes.roster.me)
+    return note_write(writes.leases, request.key, request.hlc, request.actor, request.level, writes.roster.me)
+
+
+cdef bint is_followed(Writes writes, Write request, const AckHeader* ack) except -1:
+    """Return whether a write is replaced at this lease holder, and nothing newer at the replica that has
+    turned it down was acknowledged before it began."""
+    if not writes.is_replaced_here(request):
+        return False
+    if ack.flags & BYPASSED:
+        reached("a write may have bypassed the lease holder")
+        return False
+    return True
 
 
 cdef inline int note_unsettled(Writes writes, Write request) except -1:

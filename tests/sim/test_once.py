@@ -133,3 +133,19 @@ def test_only_a_forwarded_write_can_lack_its_answer(forwarded, answered, is_unan
     (20, State(), True), (5, State(), False), (20, from_record(*FIRST, 0, 0, False, b"v"), False)])
 def test_only_a_later_command_that_was_not_shown_a_write_has_missed_it(hlc, seen, is_missed):
     assert Stamps().run_in_log(FIRST, SECOND, 300, True, [(hlc, seen)]).was_missed == is_missed
+
+
+@pytest.mark.slow
+def test_a_set_at_all_keeps_its_stamp_under_a_later_set_at_one_that_the_holder_coordinates():
+    def script(world):
+        world.take_leases()
+        world.hold(lambda source, target, kind: target == 2 and kind == "W")
+        write = world.begin("SET", 0, "ALL")
+        world.wait_until(lambda: world.held)
+        assert world.ask("GET", 0).shown == write.value
+        world.hold()
+        world.wait_for_copy(world.ask("SET", 3, "ONE"), 2)
+        world.release()
+        assert not world.finish(write).stamps.restamps
+
+    ScriptedWorld(script).run()

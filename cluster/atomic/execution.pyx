@@ -22,8 +22,9 @@ its read, as does each one after it. So a task that has had its keys in vain tak
 are about to expire. A task of this node's own client needs no such rule, since it leaves the queue while it
 still has a whole time-out (bus/deadline.pyx).
 
-At a distance even a short queue can outlast a Deadline, since each turn may take a round trip. So each such
-turn renews the Deadlines of the waiters. It moves no cut-off: an attempt that expires is sent again.
+At a distance a queue can outlast a Deadline, since each turn may take a round trip. So the turns of a long
+queue renew the Deadlines of its waiters. That moves no cut-off: an attempt that expires is sent again. A
+queue that fits into a Deadline renews none, because the added time would only be spent on faults.
 
 These invariants are checked, and a broken one halts the node (Environment.halt):
 
@@ -35,6 +36,8 @@ These invariants are checked, and a broken one halts the node (Environment.halt)
 from cluster.atomic import write_limit
 from cluster.atomic.command_time cimport command_time_ms
 from cluster.atomic.large import LargeCollections, MustLock
+from cluster.bus.deadline import is_brief_work
+from cluster.bus.roster cimport Roster
 from cluster.bus.transfer cimport transfer_ms
 from cluster.bus.wire cimport STRICT
 from cluster.commits.leader cimport VERSION_BYTES, Entry, Leader, Outcome
@@ -66,7 +69,7 @@ TOO_MANY_RUNS = refusal("ERR on a cluster this command, script or transaction ne
                         "reading: let it use fewer keys")
 FOREIGN_LOOK_MS = 1
 TURNS_LEFT_MIN = 4                   # after a wasted turn, a waiter needs the time for so many like it
-QUEUED_TIMEOUTS_MAX = 7              # for so long distant turns renew a waiter's Deadline
+LONG_QUEUE_TIMEOUTS = 1.5            # a queue that takes less leaves a Deadline room for an election
 cdef Py_ssize_t RECORD_BYTES_MAX = write_limit.RECORD_BYTES_MAX
 cdef tuple keys_ahead = (None,)      # how many keys are asked for after each of the first runs; None: all
 
@@ -141,27 +144,44 @@ cdef class Execution(Proposer):
         """It works through much data. Once that has taken half a time-out, those who wait for its keys go on
         waiting, too. A first step alone must not put them off, since each of them may fail after its own."""
         cdef uint64_t worked_ms = self.coordinator.env.steady_ms() - self.began_ms
-        self.task.prolong()
+        cdef bint is_brief = self.has_worked_briefly()
+        if is_brief:
+            self.deadline.extend(self.coordinator.roster, 0)
+            self.task.prolong_attempt()
+        else:
+            self.task.prolong()
         if self in self.locks.running and 2 * worked_ms > self.coordinator.defaults.write_timeout_ms:
             reached("progress prolongs a command")
             self.locks.working.add(self)
+            if is_brief:
+                self.locks.note_distant_turn(self.keys, worked_ms)
 
-    def prolong_wait(self):
+    def has_worked_briefly(self):
+        return is_brief_work(self.coordinator.roster, self.coordinator.env.steady_ms() - self.began_ms,
+                             self.coordinator.defaults.write_timeout_ms)
+
+    def prolong_wait(self, bint is_brief):
         """The command that has one of its keys makes progress. A client with a short time-out keeps that."""
-        if self.task is not None and not self.coordinator.defaults.is_short(self.levels.write_timeout_ms):
+        if self.task is None or self.coordinator.defaults.is_short(self.levels.write_timeout_ms):
+            return
+        if is_brief:
+            self.task.prolong_attempt()
+        else:
             self.task.prolong()
 
-    def allow_for_distant_turn(self):
-        """A command before it has had its turn. A client with a short time-out keeps that."""
-        timeout_ms = self.levels.write_timeout_ms
-        waited_ms = self.coordinator.roster.running_ms() - self.deadline.began_ms
-        if self.task is not None and waited_ms < QUEUED_TIMEOUTS_MAX * timeout_ms and (
-                not self.coordinator.defaults.is_short(timeout_ms)):
-            self.deadline.renew(self.coordinator.roster)
+    def allow_for_queue(self, queue_ms):
+        """A command before it has had a distant turn. At that pace the whole queue takes so long."""
+        if queue_ms > LONG_QUEUE_TIMEOUTS * self.coordinator.defaults.write_timeout_ms and (
+                self.deadline.renew_in_queue(self.coordinator.roster, self.levels.write_timeout_ms)):
             self.task.keep_sender_waiting()
 
     def end_if_overdue(self):
-        """It has had its keys. Without a log it only waits for requests, which end by the same Deadline."""
+        """It has had its keys. Without a log it only waits for requests. Its own end by its Deadline, but a
+        read that it shares does not."""
+        cdef Roster roster = self.coordinator.roster
+        if self.shares_reads and self.reader is not None and self.reader.outstanding and (
+                not self.deadline.remaining_ms(roster) and self.deadline.is_over(roster, self.plan)):
+            self.end(outcome.GIVEN_UP)
 
     def allow_for_entries(self):
         """Long entries in flight hold up the commands behind them."""
@@ -285,9 +305,8 @@ cdef class Execution(Proposer):
         self.check_may_run()
         if not self.try_run():
             return
-        if self.reader is not None and self.keys and self.locks.waiting and (
-                0 < self.coordinator.roster.distance_at(self.plan, self.read_level) <= 2 * read_ms):
-            self.locks.note_distant_turn(self.keys)
+        if self.reader is not None and self.keys and self.locks.waiting:
+            note_turn(self, read_ms)
         if view.seen_writes is not None and self.failure is None:
             self.complete_writes()
         cdef list changes = None if self.failure is not None else view.changes()
@@ -514,7 +533,8 @@ cdef class Execution(Proposer):
             return
         self.notice_waiters()
         if error is None and self.runs > USUAL_RUNS:
-            self.deadline.renew(self.coordinator.roster)
+            self.deadline.extend(self.coordinator.roster,
+                                 0 if self.has_worked_briefly() else self.deadline.span_ms)
         if error is None and self.leader is not None and self.leader.is_window_full():
             (<Entry>self.leader.queue[-1]).add_reader(WindowWaiter(self))
         elif error is None:
@@ -592,6 +612,15 @@ cdef class WindowWaiter(Proposer):
             self.execution.view.catch_up()
             self.execution.read_ended(None, False)
         return 0
+
+
+cdef int note_turn(Execution execution, uint64_t read_ms) except -1:
+    """Report a turn that has read from distant replicas. More than a round trip for each run is not due to
+    the distance, and does not count."""
+    cdef uint64_t distance_ms = execution.coordinator.roster.distance_at(execution.plan, execution.read_level)
+    if 0 < distance_ms <= 2 * read_ms:
+        execution.locks.note_distant_turn(execution.keys, min(read_ms, execution.runs * distance_ms))
+    return 0
 
 
 cdef object refusal_for(error):

@@ -3,6 +3,7 @@ cdef class Locks:
     cdef dict queues                       # see `held`
     cdef readonly dict running             # Execution that has had its keys -> its partitions
     cdef set working                       # Executions that have made progress since the last look
+    cdef dict distant_turns                # keys with waiters -> the ms of their last turn since then
     cdef dict latest                       # keys that are locked but not in `queues`, or None
     cdef readonly Py_ssize_t waiting
     cdef Py_ssize_t arrivals               # of all that have ever waited

@@ -41,6 +41,7 @@ cdef class Locks:
     def __init__(self, env, shared_reads=None):
         self.env, self.shared_reads = env, shared_reads
         self.queues, self.running, self.working = {}, {}, set()
+        self.distant_turns = {}
 
     @property
     def held(self):
@@ -111,11 +112,13 @@ cdef class Locks:
         """End the commands whose Deadline has passed, whatever they wait for."""
         cdef Waiter waiter
         self.has_timer = False
-        for keys in [execution.keys for execution in self.running if execution in self.working]:
-            for waiter in self.waiters_for(keys):
-                waiter.execution.prolong_wait()
+        for worker in [execution for execution in self.running if execution in self.working]:
+            is_brief = worker.has_worked_briefly()
+            for waiter in self.waiters_for(worker.keys):
+                waiter.execution.prolong_wait(is_brief)
                 self.release_reserved(waiter)
         self.working.clear()
+        self.allow_for_queues()
         for waiter in self.waiters_for(self.queues):
             waiter.execution.end_if_stuck()
             if waiter.execution.task is None:
@@ -130,11 +133,18 @@ cdef class Locks:
         for waiter in self.waiters_for(keys):
             waiter.execution.end_if_expiring(span_ms)
 
-    def note_distant_turn(self, dict keys):
-        """Tell the waiters for these keys that a command has run, which had to read from distant replicas."""
+    def note_distant_turn(self, dict keys, turn_ms):
+        """A command has held these keys for so long to read from distant replicas. Their waiters are told
+        by the next `end_overdue`, so a turn costs the same however many there are."""
+        self.distant_turns[tuple(filter(self.queues.get, keys))] = turn_ms
+
+    def allow_for_queues(self):
         cdef Waiter waiter
-        for waiter in self.waiters_for(keys):
-            waiter.execution.allow_for_distant_turn()
+        turns, self.distant_turns = self.distant_turns, {}
+        for keys, turn_ms in turns.items():
+            waiters = [waiter for waiter in self.waiters_for(keys) if waiter.execution.task is not None]
+            for waiter in waiters:
+                waiter.execution.allow_for_queue(len(waiters) * turn_ms)
 
     cpdef int release(self, dict keys) except -1:
         """Let the keys go; whoever waited for them has a turn, in order, until somebody has the key."""

@@ -66,6 +66,9 @@ cdef class Task(Sink):
         """It takes long, but makes progress: whoever waits for it shall go on waiting."""
         return 0
 
+    def prolong_attempt(self):
+        """Begin the time-out of this attempt again at the node of its client, if that is another one."""
+
     def keep_sender_waiting(self):
         """Renew its Deadline at the node of its client, if that is another one."""
 

@@ -7,11 +7,13 @@ waits has a time-out, and under a series of faults they would add up. So one Dea
 (`Sink.deadline`), and no wait outlasts it. Only work puts it off, since a client of Redis would wait, too:
 
     a node is busy, or reports progress    `renew`: it begins again
-    a distant key serves its queue         the same (atomic/execution.pyx)
-    long answers come from another centre  the same, for ten time-outs (requests/pending.pyx)
     a long run, or values of megabytes     `extend`: by as long as they may take
     the cluster is overloaded              attempts may begin for ten time-outs
+    a long queue moves at a distance       `renew_in_queue`: it begins again, within those ten time-outs
     this node has stood still              that time does not count
+
+At a distance, a few round trips look like work. So progress within the first time-out of an attempt only lets
+that attempt go on (`is_brief_work`). A renewal would give further attempts to a command that meets faults.
 
 Leases and the cut-off of a forwarded job (requests/remote.pyx) keep their own time, because safety depends on
 them.
@@ -77,6 +79,17 @@ cdef class Deadline:
         self.last_ms = max(self.last_ms, roster.running_ms() + <int64_t>work_ms)
         return 0
 
+    def renew_in_queue(self, Roster roster, uint32_t timeout_ms):
+        """The command is in a long queue that moves: that of a distant key (atomic/locks.pyx), or that of a
+        link (requests/pending.pyx). Return whether a wait with this time-out may begin again. A client with a
+        short time-out keeps that."""
+        cdef int64_t now_ms = roster.running_ms()
+        cdef int64_t limit_ms = self.began_ms + OVERLOADED_TIMEOUTS * usual_timeout_ms(roster, timeout_ms)
+        if roster.defaults.is_short(timeout_ms) or now_ms >= limit_ms:
+            return False
+        self.last_ms = max(self.last_ms, min(now_ms + self.span_ms, limit_ms))
+        return True
+
     def for_part(self, Roster roster):
         """Return the Deadline for a part of a command that must have one attempt at least: for some of a
         batch that has failed, or for the job that decides about a write in doubt."""
@@ -104,6 +117,11 @@ cpdef Deadline new_deadline(Roster roster, uint32_t timeout_ms, uint32_t read_ti
     deadline.began_ms = roster.running_ms()
     deadline.last_ms = deadline.began_ms + deadline.span_ms
     return deadline
+
+
+def is_brief_work(Roster roster, uint64_t worked_ms, uint32_t timeout_ms):
+    """Return whether progress after so long is no reason to renew a Deadline."""
+    return roster.farthest_ms != 0 and worked_ms < timeout_ms
 
 
 cdef inline int64_t usual_timeout_ms(Roster roster, uint32_t timeout_ms) except -1:

@@ -26,7 +26,6 @@ from cluster.timing import timers
 
 LATE_AT_ONCE = 100
 LOOK_AGAIN_MS = 5
-STREAM_TIMEOUTS = 10           # at most, see `awaits_stream`
 VERDICT_SHARE_MS_MAX = 70      # of a quarter of the time-out, see `awaits_verdict`
 
 cdef double HEDGE_MS_MIN = timers.HEDGE.near_ms
@@ -423,6 +422,9 @@ cdef class Requests:
         time-out, and only it can say which replicas were silent."""
         cdef uint32_t timeout_ms = request.timeout_ms
         cdef uint64_t end_ms = request.began_ms + timeout_ms + min(timeout_ms // 4, VERDICT_SHARE_MS_MAX)
+        if request.expires_ms < request.began_ms + timeout_ms and (
+                not request.deadline.remaining_ms(self.roster)):
+            return False                   # its Deadline has ended it before that time-out
         wait_ms = self.env.timers.of(timers.VERDICT, request.target)
         if self.defaults.is_short(timeout_ms) or request.deadline.remaining_ms(self.roster) < wait_ms:
             wait_ms = timers.VERDICT.near_ms
@@ -449,15 +451,14 @@ cdef class Requests:
         """Return whether the time-out of a request across data centres begins again, because its answer may
         be behind long ones that are still arriving. Reads cannot take turns as writes do, since their size
         is not known in advance."""
-        if (request.plan.near == request.plan.everywhere or request.level in levels.LOCAL
-                or self.defaults.is_short(request.timeout_ms)
-                or self.env.monotonic_ms >= request.began_ms + STREAM_TIMEOUTS * request.timeout_ms):
+        if request.plan.near == request.plan.everywhere or request.level in levels.LOCAL:
             return False
         awaited = [request.target] if request.target >= 0 else [
             member for i, member in enumerate(request.plan.replicas) if request.tally.open >> i & 1]
         if not any([self.env.is_streaming(member) for member in awaited]):
             return False
-        request.deadline.renew(self.roster)
+        if not request.deadline.renew_in_queue(self.roster, request.timeout_ms):
+            return False
         self.await_timeout(request)
         return True
 

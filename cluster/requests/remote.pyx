@@ -32,6 +32,7 @@ from cluster.placement.keys cimport stored_key
 from cluster.requests.unfinished_writes cimport call_at_end
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
+from cluster.bus.deadline import is_brief_work
 from cluster.bus.wire import REPLY_BYTES_MAX
 from cluster.quorum import outcome
 from cluster.quorum.failure import Cause, Failure, as_failure
@@ -45,6 +46,7 @@ PROBE_MS = 100
 # bit, so the two cannot meet, although two nodes may give out the same timestamp.
 cdef uint64_t NO_STAMP = 1 << 63
 cdef bytes PROBE_KEY = stored_key(0, b"")
+cdef bytes PROGRESS = b"+OK\r\n", QUEUED = b"+QUEUED\r\n"      # the bodies of a WORKING reply
 
 
 @cython.no_gc
@@ -70,19 +72,14 @@ cdef class IncomingCommand(Sink):
 
     cpdef int prolong(self) except -1:
         """Begin the time-out again, here and at the sender, once a quarter of it is over."""
-        if self.keep_sender_waiting():
+        if tell_working(self, PROGRESS):
             self.cut_off_ms = self.remote.env.monotonic_ms + self.remote.patience_ms(self.timeout_ms)
         return 0
 
     def keep_sender_waiting(self):
-        """Do the same without moving the cut-off, so that it does no harm if the sender never hears of it.
-        Return whether the sender was told."""
-        cdef uint64_t due_ms = self.remote.env.steady_ms() + self.timeout_ms
-        if due_ms < self.due_ms + self.timeout_ms // 4 or not self.may_write():
-            return False
-        self.due_ms = due_ms
-        self.remote.reply(self.link, self.request_id, WORKING, b"+OK\r\n", None)
-        return True
+        """Tell the sender that it is in a long queue that moves. The cut-off stays, since the sender may not
+        hear of it."""
+        tell_working(self, QUEUED)
 
     cpdef int answer(self, bytes reply, error) except -1:
         """Send the encoded reply, or the error if there is one."""
@@ -117,6 +114,16 @@ cdef class IncomingCommand(Sink):
         if request.result == DECLINED:
             return self.decline(request.text)
         return self.answer(request.reply, request.text)
+
+
+cdef bint tell_working(IncomingCommand command, bytes body) except -1:
+    """Send a WORKING reply if a quarter of the time-out is over, and return whether one was sent."""
+    cdef uint64_t due_ms = command.remote.env.steady_ms() + command.timeout_ms
+    if due_ms < command.due_ms + command.timeout_ms // 4 or not command.may_write():
+        return False
+    command.due_ms = due_ms
+    command.remote.reply(command.link, command.request_id, WORKING, body, None)
+    return True
 
 
 cdef bint is_excused(IncomingCommand command) except -1:
@@ -211,7 +218,12 @@ cdef class RemoteCommands(Course):
         if frame.kind != REPLY:
             return 0
         if status == WORKING:
-            self.prolong(request)
+            if frame.body[:frame.body_bytes] == QUEUED:
+                self.keep_waiting(request)
+            elif is_brief_work(self.roster, self.env.monotonic_ms - request.began_ms, request.timeout_ms):
+                self.prolong_attempt(request)
+            else:
+                self.prolong(request)
             return 0
         if status == STALE:
             self.requests.behind.ask(request.target)
@@ -224,12 +236,24 @@ cdef class RemoteCommands(Course):
         return self.requests.finish(request, SUCCESS, None)
 
     def prolong(self, ForwardedJob request):
-        """Begin the time-out of a command again, also at the node that this one relays it for."""
         request.deadline.renew(self.roster)
-        self.requests.await_timeout(request)
+        self.prolong_attempt(request)
+
+    def prolong_attempt(self, ForwardedJob request):
+        """Begin the time-out of a command again, also at the node that this one relays it for. The Deadline
+        must not shorten it, since the receiver has moved the cut-off."""
+        self.requests.await_expiry(request, request.timeout_ms)
         request.cut_off_ms = self.env.monotonic_ms + self.patience_ms(request.timeout_ms)
         if isinstance(request.sink, IncomingCommand):
             request.sink.prolong()
+
+    def keep_waiting(self, ForwardedJob request):
+        """Renew the Deadline of a command in a long queue. Its cut-off stays, so the number of its attempts
+        limits the wait."""
+        request.deadline.renew(self.roster)
+        self.requests.await_timeout(request)
+        if isinstance(request.sink, IncomingCommand):
+            request.sink.keep_sender_waiting()
 
     cdef int hedge(self, Request any_request) except -1:
         cdef ForwardedJob request = <ForwardedJob>any_request

@@ -105,6 +105,9 @@ cdef class IncomingJob(RoutedJob):
         RoutedJob.prolong(self)
         return self.command.prolong()
 
+    def prolong_attempt(self):
+        self.command.prolong()
+
     def keep_sender_waiting(self):
         self.command.keep_sender_waiting()
 

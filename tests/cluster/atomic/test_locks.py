@@ -55,6 +55,18 @@ def test_locks_are_had_together_or_not_at_all(locks):
     assert two.is_locked
 
 
+def test_waiters_hear_once_of_many_distant_turns(locks, monkeypatch):
+    heard = []
+    monkeypatch.setattr(Command, "allow_for_queue", heard.append, raising=False)
+    *_, last = [Command(locks, "a") for _ in range(5)]
+    last.end()
+    for receipt in range(10):
+        locks.note_distant_turn({"a": None, receipt: None}, 70)
+    locks.end_overdue()
+    locks.end_overdue()
+    assert heard == [3 * 70] * 3
+
+
 def test_keys_that_were_acquired_in_two_steps_are_released_together(locks):
     keys, more = {"a": None}, {"b": None}
     assert locks.acquire(keys) and locks.acquire(more)

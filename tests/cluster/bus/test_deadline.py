@@ -54,6 +54,16 @@ def test_an_overload_puts_it_off_but_not_for_ever(nodes):
     assert time_until_over(nodes, new_deadline(roster, TIMEOUT_MS)) == 22_000
 
 
+@pytest.mark.parametrize("timeout_ms, longest_ms", [(TIMEOUT_MS, 22_000), (500, 2500)])
+def test_a_queue_puts_it_off_no_further_than_an_overload(nodes, timeout_ms, longest_ms):
+    roster, _ = parts_of(nodes)
+    deadline, waited_ms = new_deadline(roster, timeout_ms), 0
+    while waited_ms < longest_ms and deadline.renew_in_queue(roster, timeout_ms):
+        nodes.pass_ms(1000)
+        waited_ms += 1000
+    assert waited_ms + deadline.remaining_ms(roster) == longest_ms
+
+
 def test_work_and_pauses_do_not_count(nodes):
     roster, _ = parts_of(nodes)
     renewed, extended, paused = (new_deadline(roster, TIMEOUT_MS) for _ in range(3))

@@ -1,0 +1,53 @@
+"""At a distance, the waits of a command that meets faults do not add up beyond its Deadline."""
+
+from dataclasses import replace
+
+import pytest
+
+from cluster.bus.deadline import new_deadline
+from cluster.placement.cluster_version import NEWEST
+from cluster.quorum.levels import QUORUM
+from tests.cluster.nodes import Asked
+from tests.sim.costs.cluster import simulated
+from tests.sim.costs.test_shared_reads import connect
+from tests.sim.distance import make_distant
+from tests.sim.named import SCENARIOS
+from tests.sim.rot import mix_in
+from tests.sim.run import failure_of
+from tests.sim.test_unfinished_writes import run, stuck_write
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize(("scenario", "seed", "first_version"), [
+    pytest.param("tempest", 824002419, NEWEST, id="short queue"),
+    pytest.param("growth", 824002630, 3, id="brief work")])
+def test_a_client_is_answered_within_four_time_outs(scenario, seed, first_version):
+    options = replace(SCENARIOS[scenario](seed), first_version=first_version)
+    assert failure_of(mix_in(make_distant(options))) is None
+
+
+def test_the_shared_read_of_a_later_command_does_not_outlast_the_deadline():
+    with simulated("abc", 70, gossip_ms=10_000) as cluster:
+        coordinator, far, _ = cluster.replicas_of("k")
+        first, second, third = (connect(cluster, coordinator, "ALL", "ONE") for _ in range(3))
+        first.call("KV.CONSISTENCY", "TIMEOUT", 5300)
+        cluster.machines[far].pause(12_000)
+        replies = []
+        for client, then, pause_ms in (first, id, 50), (second, replies.append, 4500), (third, id, 3500):
+            client.ask([("INCR", "k")], then)
+            cluster.wait_ms(pause_ms)
+        assert "TIMEOUT" in str(replies)
+
+
+def test_the_wait_for_an_unfinished_write_does_not_outlast_the_deadline():
+    def script(world):
+        node, asked = world.machines[2].node, Asked()
+        asked.deadline = new_deadline(node.coordinator.roster, 2000)
+        world.wait_ms(7200)
+        write = stuck_write(world, 2)
+        node.deliver(node.coordinator.read, write.key.stored, QUORUM, 5000, asked)
+        world.wait_ms(500)
+        assert asked.done and "a write of the key at" in asked.text
+
+    run(script, write_ms=2000)

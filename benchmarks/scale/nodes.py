@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from benchmarks.scale.filling import fill
 from resp_kv.cli.asking import Connection
-from resp_kv.cli.backups.scratch import free_ports
+from resp_kv.cli.backups.scratch import reserved_ports
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.local.layout import BUS_OFFSET
 
@@ -34,7 +34,8 @@ class Nodes:
 
     def __init__(self, folder: Path, count: int, keys: int, is_spread: bool) -> None:
         self.folder, self.plan_file = folder, folder / PLAN_FILE
-        self.count, self.keys, self.is_spread, self.port = count, keys, is_spread, free_ports(count)
+        with reserved_ports(count) as port:
+            self.count, self.keys, self.is_spread, self.port = count, keys, is_spread, port
         if self.plan_file.exists():
             self.count, self.keys, self.is_spread, self.port = json.loads(self.plan_file.read_text())
         self.processes: dict[int, subprocess.Popen[bytes]] = {}

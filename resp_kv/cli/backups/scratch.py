@@ -160,12 +160,6 @@ def temporary(folder):
         yield home
 
 
-def free_ports(count):
-    """The first of so many in a row whose bus ports are free, too."""
-    with reserved_ports(count) as first:
-        return first
-
-
 @contextlib.contextmanager
 def reserved_ports(count: int) -> Iterator[int]:
     """Give the first of so many free ports in a row, and keep other restores from choosing them. Nothing

@@ -12,6 +12,7 @@ def test_two_restores_never_choose_the_same_port(monkeypatch):
     monkeypatch.setattr(scratch, "PORTS", [port, port + 1])
     with scratch.reserved_ports(2) as first:
         assert scratch.is_free(first)
-        with pytest.raises(Failure, match="found no 2 free ports"):
-            scratch.free_ports(2)
-    assert scratch.free_ports(2) in scratch.PORTS
+        with pytest.raises(Failure, match="found no 2 free ports"), scratch.reserved_ports(2):
+            pass
+    with scratch.reserved_ports(2) as first:
+        assert first in scratch.PORTS

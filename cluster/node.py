@@ -182,7 +182,7 @@ class ClusterNode(membership.Events):
         self.coordinator.leases.gaps.is_new = (
             self.membership.generation == 1 and not self.membership.founding.has_data)
         self.coordinator.leases.use_document(document)
-        self.coordinator.leases.note_unknown_levels()
+        self.coordinator.leases.bypasses.note_unknown_levels()
         self.coordinator.roster.orders_centres = document.cluster_version >= ONE_LOG_ACROSS_CENTRES
         self.coordinator.use_members(list(document.members), me, actor, plans)
         self.coordinator.affinity.use_members(list(document.present))
@@ -268,7 +268,7 @@ class ClusterNode(membership.Events):
             clock.agree(clock.now_ms, stored)
             if self.is_alone:
                 clock.recover(stored)
-            self.coordinator.leases.note_unknown_levels()
+            self.coordinator.leases.bypasses.note_unknown_levels()
 
     @property
     def is_alone(self):

@@ -41,13 +41,13 @@ from cluster.versions.state cimport live, merge, state_of_head, winner
 from cluster.versions.summary cimport may_have_summary
 from cluster.versions.version cimport Version, version_from
 from cluster.versions.value_types import TYPE_NAMES
-from cluster.versions.writers import NAME_BITS
+from cluster.versions.writers import NODE_BITS
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport uint8_t, uint32_t
 from libc.string cimport memcmp
 
 NO_SLOT_LISTING = "ERR a script that runs at the leader of its keys cannot ask a node for the keys of a slot"
-cdef uint64_t NODE_BITS = 0xFFFFFFFF00000000 ^ NAME_BITS           # of an actor: alike in all its names
+cdef uint64_t node_bits = NODE_BITS
 
 
 cdef class Seen:
@@ -431,7 +431,7 @@ cdef class KeyspaceView(Database):
         if plan.since <= 1:
             return max(0, plan.mine)
         cdef Head head = self.view.state(stored).head
-        cdef bint is_own = head is None or not (head.birth_actor ^ self.view.actor) & NODE_BITS
+        cdef bint is_own = head is None or not (head.birth_actor ^ self.view.actor) & node_bits
         if plan.mine == 0 and is_own:
             return 0
         return max(0, plan.mine) + 10 * (1 + plan.since % 9)

@@ -15,7 +15,6 @@ from cluster.commits.leader cimport Leader
 from cluster.commits.log cimport ReplicaLog, member_in
 from cluster.commits.lookahead cimport DEPTHS, prefetch_log
 from cluster.commits.patched_entries cimport PATCHED_FORMAT, heads_in, rebuilt_body
-from cluster.leases.bypasses cimport note_write
 from cluster.quorum.plan cimport Plan
 from cluster.requests.coordinator cimport Coordinator
 from cluster.storage.replica cimport COLD, slot_of
@@ -258,8 +257,8 @@ cdef class Append:
         cdef Change change
         if entry.head.group & 1:           # the log of a data centre
             for change in self.changes[entry.first:entry.first + entry.count]:
-                note_write(
-                    self.coordinator.leases, change.key, change.row.hlc, change.row.actor, 0, self.member)
+                self.coordinator.leases.bypasses.note_write(
+                    change.key, change.row.hlc, change.row.actor, 0, self.member)
         try:
             return self.coordinator.replica.apply_changes(self.changes + entry.first, entry.count) != COLD
         except (StoreError, DamagedState):

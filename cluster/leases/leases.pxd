@@ -2,6 +2,7 @@ from cluster.bus.roster cimport Roster
 from cluster.bus.silence cimport MEMBERS_MAX
 from cluster.bus.wire cimport Frame
 from cluster.environment cimport Environment
+from cluster.leases.bypasses cimport Bypasses
 from cluster.leases.gaps cimport Gaps
 from cluster.leases.intents cimport WriteIntents
 from cluster.leases.marks cimport Marks
@@ -71,6 +72,7 @@ cdef class Leases:
     cdef Given* given
     cdef Held* held
     cdef Marks marks
+    cdef readonly Bypasses bypasses
     cdef WriteIntents intents
     cdef readonly Gaps gaps
     cdef public object limit               # of what this replica grants (limit.py)

@@ -80,6 +80,7 @@ cdef class Leases:
     def __init__(self, Environment env, Roster roster, Replica replica, Gaps gaps):
         self.env, self.roster, self.replica, self.wanted = env, roster, replica, True
         self.marks, self.last_number = Marks(env.random.getrandbits(64)), env.random.getrandbits(32)
+        self.bypasses = Bypasses(roster)
         self.lengths = LeaseLengths(roster, LEASE_MS, LEASE_MS_MAX)
         self.renewals, self.period_ms = Renewals(env), RENEW_MS
         self.gaps, self.intents, self.beat, self.doubted = gaps, WriteIntents(env), 1, set()

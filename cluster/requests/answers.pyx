@@ -18,7 +18,7 @@ from cluster.bus.wire cimport (
     VERSION, WRITE, Header, make_frame, row_in, versions_in, zero,
 )
 from cluster.errors import StoreError
-from cluster.leases.bypasses cimport BYPASSED, may_have_bypassed, note_versions, note_write
+from cluster.leases.bypasses cimport BYPASSED
 from cluster.leases.coverage cimport AT_HOLDER, has_all
 from cluster.leases.grants cimport ANYBODY
 from cluster.leases.leases cimport Round
@@ -94,7 +94,7 @@ cdef class Answers:
             return self.acknowledge(member, link, frame, DRIFTED, 0, self.clock.doubt(newest_hlc).encode())
         row_in(frame, &row)
         if frame.header.since != 0 and frame.header.flags & AWAITED:
-            note_write(self.leases, frame.key, row.hlc, row.actor, frame.header.level, member)
+            self.leases.bypasses.note_write(frame.key, row.hlc, row.actor, frame.header.level, member)
         try:
             if frame.header.flags & AWAITED:
                 answer = self.replica.apply_awaited(frame.key, <uint32_t>frame.key_bytes, &row)
@@ -112,7 +112,7 @@ cdef class Answers:
         if not self.clock.believes(greatest):
             return self.acknowledge(member, link, frame, DRIFTED, 0, self.clock.doubt(greatest).encode())
         if frame.header.since != 0 and not frame.header.flags & QUIET:
-            note_versions(self.leases, changes, frame.header.level, member)
+            self.leases.bypasses.note_versions(changes, frame.header.level, member)
         try:
             answer = self.replica.apply_all(changes)
         except (StoreError, DamagedState) as error:
@@ -256,8 +256,8 @@ cdef class Answers:
             if status == APPLIED and may_be_outvoted(plan, frame) and has_all(
                     self.leases, plan, frame.key[:frame.key_bytes]):
                 header.flags = AT_HOLDER
-            elif status == SUPERSEDED and frame.kind == WRITE and may_have_bypassed(
-                    self.leases, frame.key, frame.header.hlc, member):
+            elif status == SUPERSEDED and frame.kind == WRITE and self.leases.bypasses.may_have_bypassed(
+                    frame.key, frame.header.hlc, member):
                 header.flags = BYPASSED
         return 0
 

@@ -31,7 +31,6 @@ from cluster.bus.wire cimport (
     make_frame, row_in,
 )
 from cluster.errors import StoreError
-from cluster.leases.bypasses cimport note_write
 from cluster.leases.leases cimport Round
 from cluster.requests.request cimport database_in
 from cluster.requests.successors cimport note_successor
@@ -236,7 +235,7 @@ cdef class BlindWrites(Course):
         except (StoreError, DamagedState):
             return False                   # coordinating meets the same, and tells of it
         self.writes.leases.mark_written(plan, frame)
-        note_write(self.writes.leases, frame.key, row.hlc, row.actor, frame.header.level, member)
+        self.writes.leases.bypasses.note_write(frame.key, row.hlc, row.actor, frame.header.level, member)
         clear_header(&header)
         header.request, header.sent_hlc = frame.header.request, self.clock.last
         header.status, header.hlc, header.actor = PAIRED, row.hlc, row.actor

@@ -34,7 +34,6 @@ from cluster.bus.affinity import Affinity
 from cluster.bus.behind import Behind
 from cluster.bus.pace import Pace
 from cluster.centre_relay.centre_relay import CentreRelay
-from cluster.leases.bypasses import LeasesWithBypasses
 from cluster.quorum import levels
 from cluster.requests.overtaking import Overtaking
 from cluster.requests.takeover import HedgedWrites
@@ -72,7 +71,7 @@ cdef class Coordinator:
         self.roster, self.commits = Roster(env, self.defaults), Commits(self.defaults)
         self.roster.centre_relay = CentreRelay(env, self.roster, self.receive_bytes)
         self.requests = Requests(env, self.roster, self.defaults, self.behind)
-        self.leases = LeasesWithBypasses(env, self.roster, replica, Gaps(self.roster, replica, self.requests))
+        self.leases = Leases(env, self.roster, replica, Gaps(self.roster, replica, self.requests))
         self.affinity = Affinity(env, self.roster, replica, self.leases.gaps)
         self.reads = WaitingReads(self.requests, replica, self.leases)
         self.consulting = Consulting(self.reads)

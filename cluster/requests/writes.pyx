@@ -25,7 +25,7 @@ from cluster.bus.wire cimport (
 )
 from cluster.centre_relay.fanout cimport ask_replicas
 from cluster.errors import StoreError
-from cluster.leases.bypasses cimport BYPASSED, note_versions, note_write
+from cluster.leases.bypasses cimport BYPASSED, Bypasses
 from cluster.leases.coverage cimport AT_HOLDER, has_all
 from cluster.leases.grants cimport VETO
 from cluster.quorum.tally cimport Tally
@@ -49,8 +49,9 @@ from cluster.bus.wire import BadFrame
 from cluster.quorum import levels, outcome
 from cluster.quorum.failure import Failure
 from cluster.versions.state import DamagedState
-from cluster.versions.writers import names_of
+from cluster.versions.writers import NODE_BITS
 
+cdef uint64_t node_bits = NODE_BITS
 cdef int QUORUM = levels.QUORUM
 cdef enum:
     SLOT_BYTES = 2         # of a stored key, at its beginning
@@ -503,9 +504,10 @@ cdef inline int count_key(Writes writes, const char* key, int change) except -1:
 
 
 cdef int note_own_write(Writes writes, Write request) except -1:
+    cdef Bypasses bypasses = writes.leases.bypasses
     if request.changes is not None:
-        return note_versions(writes.leases, request.changes, request.level, writes.roster.me)
-    return note_write(writes.leases, request.key, request.hlc, request.actor, request.level, writes.roster.me)
+        return bypasses.note_versions(request.changes, request.level, writes.roster.me)
+    return bypasses.note_write(request.key, request.hlc, request.actor, request.level, writes.roster.me)
 
 
 cdef bint is_followed(Writes writes, Write request, const AckHeader* ack) except -1:
@@ -566,7 +568,7 @@ cdef bint is_vetoed(Write request) noexcept:
 cdef bint was_seen_here(Writes writes, Write request, uint64_t actor) except -1:
     """Return whether the command of this actor only seems to have missed a write, since it ran at this node,
     which had the write as the lease holder. It may have left one that a former leader has missed, though."""
-    if not request.is_at_holder or names_of(actor)[0] not in names_of(writes.roster.actor):
+    if not request.is_at_holder or (actor ^ writes.roster.actor) & node_bits:
         return False
     cdef Sibling missed = missed_in(writes.replica.known(request.key))
     return missed is None or missed.hlc != request.hlc

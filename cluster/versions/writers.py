@@ -10,6 +10,7 @@ writes without a log. Release 0.4 takes these names for nodes that have left.
 LOCAL_NAME_BIT = 1 << 62       # of an actor
 UNLOGGED_NAME_BIT = 1 << 61
 NAME_BITS = LOCAL_NAME_BIT | UNLOGGED_NAME_BIT
+NODE_BITS = 0xFFFFFFFF00000000 ^ NAME_BITS         # alike in all actors of a node
 
 
 def names_of(actor: int) -> tuple[str, ...]:

@@ -298,6 +298,7 @@ cdef class Coordinator:
             return
         if alive:
             self.hints.member_back(member)
+            self.remote.member_back(member)
         else:
             self.requests.member_lost(member)
             self.repairer.questions.member_lost(member)

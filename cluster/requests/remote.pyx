@@ -333,6 +333,12 @@ cdef class RemoteCommands(Course):
         if since_ms and now_ms > silent_ms:
             self.roster.silence.since_ms[member] = min(since_ms, now_ms - silent_ms)
 
+    def member_back(self, int member):
+        """Ask a distant member again whose answer may have been lost with a connection. It would stay silent
+        until the next command, which would go to its successor and cause an election of many round trips."""
+        if self.roster.silence.since_ms[member] and self.roster.silence.distance_ms[member]:
+            self.probe(member)
+
     cdef int probe(self, int member) except -1:
         cdef Header header
         zero(&header)

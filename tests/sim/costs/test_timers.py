@@ -166,3 +166,18 @@ def test_an_idle_cluster_learns_a_new_distance():
             cluster.wait_ms(7000)
             _, near, *distant = [row.round_trip_ms for row in node.whole.membership.members_table()]
             assert near <= 1 and all(round_trip_ms <= ms <= 1.25 * round_trip_ms for ms in distant)
+
+
+def test_a_question_that_was_lost_with_its_connection_does_not_depose_a_distant_leader_later():
+    with simulated("aaabbbccc", 300, break_ms=(1000, 1000)) as cluster:
+        leader, _, *others = cluster.replicas_of("n")
+        node = next(other for other in others if other // 3 != leader // 3)
+        client, pairs = cluster.connect(node), [(node, leader), (leader, node)]
+        assert client.call("INCR", "n") == 1
+        cluster.wait_ms(1000)              # a follower with an unfinished entry would campaign
+        cluster.network.block(pairs, 1)
+        cluster.machines[node].node.coordinator.remote.suspect(leader, 0)
+        cluster.wait_ms(1500)
+        cluster.network.block(pairs, -1)
+        cluster.wait_ms(2000)
+        assert (client.call("INCR", "n"), elections(cluster)) == (2, 1)

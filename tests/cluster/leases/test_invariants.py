@@ -29,10 +29,10 @@ def nodes(tmp_path):
 
 
 def given_by(node):
-    """Return `Leases.given[0]`, whose address stands four fields before `Leases.gaps`."""
+    """Return `Leases.given[0]`, whose address stands five fields before `Leases.gaps`."""
     leases = node.coordinator.leases
     words = list((c_size_t * (type(leases).__basicsize__ // sizeof(c_size_t))).from_address(id(leases)))
-    given = Given.from_address(words[words.index(id(leases.gaps)) - 4])
+    given = Given.from_address(words[words.index(id(leases.gaps)) - 5])
     assert (given.holder, given.since) == (0, 1) and 0 < given.shared_ms - node.monotonic_ms <= 400
     return given
 

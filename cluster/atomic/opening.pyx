@@ -243,6 +243,8 @@ cdef class Opening:
                 answered and view.leader is None and view.coordinator.roster.is_sloppy(
                     plan, owner_of(prefix[DATABASE_AT]), view.level,
                     view.execution.task.levels.flags & SLOPPY))):
+            if fetch.into is None and view.coordinator.roster.plan_of(prefix).since != plan.since:
+                raise StoreError(MOVED_ON)     # the command's own partition has other replicas now
             raise StoreError(BEING_MENDED if fetch.has_met_damage else TOO_FEW)
         return answered
 

@@ -24,6 +24,7 @@ from cluster.repair.format import (
     LINES,
     MARK,
     MENDING,
+    OTHER_EPOCH,
     PARTING,
     PUSH,
     REFILLING,
@@ -52,7 +53,6 @@ SOURCE_SHARE = 1 / 8       # of a parcel's cost beside clients: a thread packs i
 FOUND_MAX = 1 << 16        # records that are looked at for one question
 IS_REFILLED = "is being refilled"
 NO_MEMBER = "does not know this node as a member"
-OTHER_EPOCH = "goes by another topology of this partition"
 
 
 class Answers:

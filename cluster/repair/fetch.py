@@ -18,7 +18,15 @@ from typing import Any, NamedTuple
 from cluster.items.layout import stored_at
 from cluster.items.replica import merge_items
 from cluster.repair.absorption import Absorption, burials
-from cluster.repair.format import ENDLESS, FETCH, REFILLING, STOPPED, decode_stopped, encode_fetch
+from cluster.repair.format import (
+    ENDLESS,
+    FETCH,
+    OTHER_EPOCH,
+    REFILLING,
+    STOPPED,
+    decode_stopped,
+    encode_fetch,
+)
 from cluster.repair.merkle import Gather
 from cluster.timing import timers
 from cluster.versions.parcels import packed, unpacked
@@ -201,9 +209,13 @@ class Fetch:
             self.keep(source, own.parcel, own.stopped_at or self.end)
 
     def hear(self, source: Progress, start: bytes, is_partial: bool, message: Any, error: str | None) -> None:
-        """Only the first answer to a repeated question counts."""
+        """Only the first answer to a repeated question counts. Nodes learn of each step of a move one after
+        the other, so a question for items that is refused meanwhile is repeated like a lost one. Mending and
+        fetches of keys begin anew instead, since what they prove holds for one topology."""
         is_open = source.is_asked and start == source.start and is_partial == source.is_partial
         if not is_open or not self.awaits(source):
+            return
+        if error == OTHER_EPOCH and not (self.mends or self.of_keys):
             return
         source.is_asked = False
         if error is None:

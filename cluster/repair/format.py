@@ -72,6 +72,7 @@ SLOTS_MAX = 64             # of one question
 RANGES_MAX = 64
 DIGESTS_MAX = 32_768
 KNOWN_MAX = 64
+OTHER_EPOCH = "goes by another topology of this partition"     # a refusal, also of earlier releases
 SENTENCE_MAX = 200
 
 

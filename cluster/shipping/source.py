@@ -4,8 +4,7 @@ one shipment, so a receiver that vanishes pins no file."""
 from typing import Any
 
 from cluster.errors import StoreError
-from cluster.repair.answers import OTHER_EPOCH
-from cluster.repair.format import REFILLING, Message, decode_message, encode_sweeps
+from cluster.repair.format import OTHER_EPOCH, REFILLING, Message, decode_message, encode_sweeps
 from cluster.shipping.format import (
     AROUND_DAMAGE,
     DECLINED,

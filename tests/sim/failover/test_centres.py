@@ -16,7 +16,10 @@ from tests.sim.run import world_of
                                    pytest.param("EACH_QUORUM", marks=pytest.mark.slow)])
 @pytest.mark.parametrize("layout", dict.fromkeys(LAYOUTS))
 def test_a_history_passes(layout, level):
-    world = world_of(centres(LAYOUTS.index(layout), layout, level)).run()
+    options = centres(LAYOUTS.index(layout), layout, level)
+    if (layout, level) == ("sets", "EACH_QUORUM"):     # its faults leave its few clients little time
+        options.heal_ms += 2000
+    world = world_of(options).run()
     assert sum(operation.result == OK for operation in world.operations) > 10
 
 

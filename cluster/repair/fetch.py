@@ -209,13 +209,11 @@ class Fetch:
             self.keep(source, own.parcel, own.stopped_at or self.end)
 
     def hear(self, source: Progress, start: bytes, is_partial: bool, message: Any, error: str | None) -> None:
-        """Only the first answer to a repeated question counts. Nodes learn of each step of a move one after
-        the other, so a question for items that is refused meanwhile is repeated like a lost one. Mending and
-        fetches of keys begin anew instead, since what they prove holds for one topology."""
+        """Only the first answer to a repeated question counts."""
         is_open = source.is_asked and start == source.start and is_partial == source.is_partial
         if not is_open or not self.awaits(source):
             return
-        if error == OTHER_EPOCH and not (self.mends or self.of_keys):
+        if error == OTHER_EPOCH and self.awaits_topology():
             return
         source.is_asked = False
         if error is None:
@@ -228,6 +226,14 @@ class Fetch:
             self.go_on(source, start)
         else:
             self.fail(source, error)
+
+    def awaits_topology(self) -> bool:
+        """Return whether a question that is refused for its epoch is repeated like a lost one, since nodes
+        learn of each step of a move one after the other. Mending and fetches of keys begin anew instead. So
+        does a command of this replica once its node knows of the step: it would hold its keys in vain."""
+        if self.mends or self.of_keys:
+            return False
+        return self.into is not None or self.repairer.plans[self.plan.partition].since == self.plan.since
 
     def take(self, source: Progress, message: Any) -> None:
         stop, parcel = source.stop, message.content

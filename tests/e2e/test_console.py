@@ -3,7 +3,6 @@
 import base64
 import json
 import re
-import shutil
 import socket
 import urllib.error
 import urllib.request
@@ -44,7 +43,7 @@ class Page:
         try:
             with urllib.request.urlopen(request, timeout=60) as answer:
                 text = answer.read()
-                return answer.status, json.loads(text) if path == "ask" else text
+                return answer.status, json.loads(text) if body is not None else text
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()
 
@@ -131,18 +130,6 @@ def test_members_that_speak_only_tls_are_asked_with_it(tmp_path, on_the_bus):
         eventually(lambda: "console: http://127.0.0.1" in cluster[0].log)
         other = f"127.0.0.1:{cluster[1].port}"
         eventually(lambda: Page(port).ask(["PING"], node=other) == (200, [{"value": "PONG"}]))
-
-
-@pytest.fixture(scope="module")
-def browser():
-    playwright = pytest.importorskip("playwright.sync_api")
-    path = shutil.which("chromium")
-    if path is None:
-        pytest.skip("chromium is not installed")
-    with playwright.sync_playwright() as running:
-        browser = running.chromium.launch(executable_path=path, args=["--no-sandbox"])
-        yield browser
-        browser.close()
 
 
 @pytest.mark.slow
@@ -239,8 +226,8 @@ def test_the_version_that_is_kept_keeps_its_expiry_time(browser, make_page):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("command", ["KV.SET", "KV.GET"])
-def test_a_late_answer_does_not_replace_the_key_that_was_entered_since(browser, make_page, command):
+@pytest.mark.parametrize("held", ['"key":"first"', '["KV.GET","first"'])
+def test_a_late_answer_does_not_replace_the_key_that_was_entered_since(browser, make_page, held):
     def enter(key):
         page.get_by_role("textbox").fill(key)
         page.keyboard.press("Enter")
@@ -252,7 +239,7 @@ def test_a_late_answer_does_not_replace_the_key_that_was_entered_since(browser, 
     page = browser.new_page()
     page.goto(console.url)
     enter("first")
-    page.evaluate(HOLD_REQUEST, f'["{command}","first"')
+    page.evaluate(HOLD_REQUEST, held)
     page.get_by_role("button", name="Keep this one").first.click()
     eventually(lambda: page.evaluate("() => 'release' in window"))
     enter("second")

@@ -13,6 +13,6 @@ def test_the_command_line_prints_through_one_module():
 
 
 def test_the_console_sets_text_in_one_place_and_never_markup():
-    script = (ROOT / "resp_kv/shell/console/page/console.js").read_text()
+    script = "".join(path.read_text() for path in ROOT.glob("resp_kv/shell/console/page/*.js"))
     assert script.count("textContent = ") == 1
     assert not re.search(r"innerHTML|outerHTML|insertAdjacentHTML|document\.write", script)

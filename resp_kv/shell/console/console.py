@@ -1,6 +1,8 @@
-"""`console-port`: the page, and its two questions.
+"""`console-port`: the page, and its questions.
 
-    POST /ask {"node": address or "", "commands": [[word, ...], ...]}
+    POST /ask {"node": address or "", "commands": [[word, ...], ...], "shortened": false}
+    POST /ask-all {"commands": ...}     the same for all members at once
+    POST /keep    resolves a conflict (resolving.py)
     GET /load     the last five minutes (history.py), for users who may run INFO
 
 The page is a client like any other: the node opens a connection to itself for each question, with the name
@@ -20,19 +22,22 @@ import json
 import logging
 import socket
 import time
+from functools import partial
 from pathlib import Path
 
 from aiohttp import BasicAuth, web
 from aiohttp.http import HttpProcessingError
 
 from resp_kv.printable import printable
-from resp_kv.shell.console.talk import LoginNeeded, ask
+from resp_kv.shell.console.resolving import Choice, keep
+from resp_kv.shell.console.talk import Form, LoginNeeded, ask
 
 log = logging.getLogger("resp_kv.console")
 
 PAGE = Path(__file__).parent / "page"
 FILES = {"/": ("index.html", "text/html"), "/console.css": ("console.css", "text/css"),
-         "/console.js": ("console.js", "text/javascript")}
+         **{f"/{path.name}": (path.name, "text/javascript") for path in PAGE.glob("*.js")}}
+EACH_MEMBER_S = 3.0
 QUESTION_BYTES_MAX, COMMANDS_MAX = 256 << 10, 32
 HEADERS = {
     "Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
@@ -54,6 +59,8 @@ class Console:
         self.names = {"localhost", socket.gethostname(), *filter(None, names)}
         application = web.Application(client_max_size=QUESTION_BYTES_MAX, middlewares=[self.guard])
         application.router.add_post("/ask", self.answer)
+        application.router.add_post("/ask-all", self.answer_for_all)
+        application.router.add_post("/keep", self.resolve)
         application.router.add_get("/load", self.load)
         for path in FILES:
             application.router.add_get(path, self.file)
@@ -98,23 +105,38 @@ class Console:
         return web.json_response(self.history.report(time.monotonic()))
 
     async def answer(self, request):
-        if request.content_type != "application/json":
-            raise web.HTTPUnsupportedMediaType(text="JSON is wanted\n")
-        try:
-            question = json.loads(await request.text())
-            node, commands = question["node"], question["commands"]
-            if not isinstance(node, str) or not 0 < len(commands) <= COMMANDS_MAX or not all(
-                    isinstance(words, list) and words for words in commands):
-                raise ValueError
-        except (ValueError, KeyError, TypeError):
-            raise web.HTTPBadRequest(text='{"node": "", "commands": [["PING"]]} is wanted\n') from None
-        return web.json_response(await self.asked(node, login_of(request), commands))
+        node, commands, form = await question_of(
+            request, for_one_node, '{"node": "", "commands": [["PING"]]}')
+        return web.json_response(await self.asked(node, login_of(request), commands, form))
 
-    async def asked(self, node, login, commands):
+    async def answer_for_all(self, request):
+        """A browser opens only six connections to a server, which a few silent members would use up."""
+        commands = await question_of(request, commands_of, '{"commands": [["PING"]]}')
+        login = login_of(request)
+        await self.asked("", login, [["PING"]])
+        return web.json_response(await asyncio.gather(*(
+            self.answers_or_failure(node, login, commands) for node in sorted(self.members()) or [""])))
+
+    async def answers_or_failure(self, node, login, commands):
+        name = node or "this node"
+        try:
+            async with asyncio.timeout(EACH_MEMBER_S):
+                return {"node": name, "answers": await self.asked(node, login, commands)}
+        except web.HTTPUnauthorized:
+            return {"node": name, "failure": f"{name} refuses the login"}
+        except (web.HTTPError, TimeoutError):
+            return {"node": name, "failure": f"{name} does not answer"}
+
+    async def resolve(self, request):
+        choice = await question_of(request, Choice.from_json, Choice.EXAMPLE)
+        ask_node = partial(self.asked, "", login_of(request), form=Form.WHOLE)
+        return web.json_response(await keep(choice, ask_node))
+
+    async def asked(self, node, login, commands, form=Form.BOUNDED):
         writer = None
         try:
             reader, writer = await self.connect(node)
-            return await ask(reader, writer, login, commands)
+            return await ask(reader, writer, login, commands, form)
         except LoginNeeded:
             raise web.HTTPUnauthorized(headers=LOG_IN, text="log in with a user of the node\n") from None
         except (OSError, EOFError, TimeoutError, ValueError) as error:
@@ -135,6 +157,31 @@ class Console:
             raise web.HTTPForbidden(text=f"{printable(node)} is no member of the cluster\n")
         host, _, port = node.rpartition(":")
         return await asyncio.wait_for(asyncio.open_connection(host.strip("[]"), int(port), ssl=self.tls()), 2)
+
+
+async def question_of(request, parse, example):
+    """Return what `parse` makes of a request's JSON."""
+    if request.content_type != "application/json":
+        raise web.HTTPUnsupportedMediaType(text="JSON is wanted\n")
+    try:
+        return parse(json.loads(await request.text()))
+    except (ValueError, KeyError, TypeError):
+        raise web.HTTPBadRequest(text=f"{example} is wanted\n") from None
+
+
+def commands_of(question):
+    commands = question["commands"]
+    if not 0 < len(commands) <= COMMANDS_MAX or not all(
+            isinstance(words, list) and words for words in commands):
+        raise ValueError
+    return commands
+
+
+def for_one_node(question):
+    if not isinstance(question["node"], str):
+        raise TypeError
+    form = Form.SHORTENED if question.get("shortened") else Form.BOUNDED
+    return question["node"], commands_of(question), form
 
 
 def is_our_fault(record):

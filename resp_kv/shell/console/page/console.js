@@ -1,98 +1,18 @@
-// The page asks its node every second or two and draws what it is told. Texts of others are never markup.
+// The page asks its node every second or two and draws what it is told.
+
+import { ask, fieldsOf, refusal, request } from "./asking.js";
+import { lookAtKey } from "./key.js";
+import { age, at, counted, drawn, duration, figure, fill, made, printable, size, timeUnit, whole, write } from "./showing.js";
 
 const COLOURS = ["#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00", "#f0e442", "#999999"];
 const SECOND = 1000;
 const CELLS_MAX = 1024;
-const SVG = "http://www.w3.org/2000/svg";
 let mostMoves = 0, ownRate = null;
-
-const at = (id) => document.getElementById(id);
-
-const ask = (commands, node = "") => request("ask", {
-  method: "POST",
-  headers: { "Content-Type": "application/json" },
-  body: JSON.stringify({ node, commands }),
-});
-
-async function request(path, options) {
-  const answer = await fetch(path, options).catch(() => {
-    throw new Error("this node does not answer; the figures on this page are old");
-  });
-  if (!answer.ok) throw new Error((await answer.text()).trim());
-  return answer.json();
-}
-
-// Other errors of the cluster's commands only say that this node has no cluster.
-const refusal = (answer) => answer.error?.startsWith("NOPERM") ? answer.error : null;
-
-// Control characters and those that reverse the text around them are shown as escapes. So are bytes that are
-// not UTF-8, which arrive as single surrogates.
-const UNPRINTABLE = /(?![\t\n])[\p{Cc}\p{Cs}\p{Bidi_Control}]/gu;
-
-function printable(text) {
-  return `${text}`.replace(UNPRINTABLE, (letter) => {
-    const code = letter.charCodeAt(0), digits = code.toString(16).padStart(4, "0");
-    return code < 0x100 || (code >= 0xdc80 && code <= 0xdcff) ? `\\x${digits.slice(2)}` : `\\u${digits}`;
-  });
-}
-
-// All text enters the page here.
-function write(element, text) {
-  element.textContent = printable(text);
-}
-
-function made(name, text, kind) {
-  const element = document.createElement(name);
-  if (text !== undefined) write(element, text);
-  if (kind) element.className = kind;
-  return element;
-}
-
-function drawn(name, fields) {
-  const element = document.createElementNS(SVG, name);
-  for (const [key, value] of Object.entries(fields)) element.setAttribute(key, value);
-  return element;
-}
-
-function fill(table, columns, rows, nothing) {
-  const head = made("tr");
-  head.append(...columns.map((column) => made("th", column)));
-  const body = rows.map((row) => {
-    const line = made("tr");
-    line.append(...row.map((cell) => made("td", cell ?? "-", /^[\d.,]+( [a-z]+)?$/i.test(cell) ? "number" : "")));
-    return line;
-  });
-  table.replaceChildren(...(rows.length ? [head, ...body] : [made("caption", nothing)]));
-}
-
-function size(count) {
-  for (const unit of ["bytes", "KB", "MB", "GB"]) {
-    if (count < 1000) return `${Math.round(count)} ${unit}`;
-    count /= 1000;
-  }
-  return `${count.toFixed(1)} TB`;
-}
-
-function age(seconds) {
-  for (const [unit, length] of [["d", 86400], ["h", 3600], ["min", 60]]) {
-    if (seconds >= length) return `${Math.floor(seconds / length)} ${unit}`;
-  }
-  return `${Math.max(0, Math.round(seconds))} s`;
-}
-
-function fieldsOf(info) {
-  return Object.fromEntries(info.split("\r\n").filter((line) => line.includes(":")).map((line) => {
-    const end = line.indexOf(":");
-    return [line.slice(0, end), line.slice(end + 1)];
-  }));
-}
 
 // -- nodes ---------------------------------------------------------------------------------------
 
 const SECTIONS = ["INFO", "server", "clients", "memory", "stats", "cluster", "engine", "resp_kv"];
 const RATE_COLUMN = 8;
-
-const whole = (value) => Math.round(value).toLocaleString("en");
 
 // This node's row has the chart's last sample: two samples of one rate would never agree.
 function showOwnRate() {
@@ -254,15 +174,7 @@ function showTransfers(transfers) {
 const MARGIN = { left: 52, right: 16, top: 24, bottom: 22 };
 const TICKS = 4;
 
-const figure = (value) => value.toLocaleString("en", { maximumSignificantDigits: 3 });
 const compact = (value) => value.toLocaleString("en", { notation: "compact", maximumSignificantDigits: 3 });
-const timeUnit = (usec) => usec >= 1e6 ? ["s", 1e6] : usec >= 1e3 ? ["ms", 1e3] : ["µs", 1];
-
-function duration(usec) {
-  if (usec === null || usec === undefined) return "-";
-  const [unit, length] = timeUnit(usec);
-  return `${figure(usec / length)} ${unit}`;
-}
 
 async function lookAtLoad() {
   const { samples, span_s: span } = await request("load");
@@ -381,74 +293,12 @@ function leadersOf(database, told, members) {
   return leaders;
 }
 
-const counted = (count, noun) => `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
-
 // Writes are those of one database. Commits are not: spread databases use the log of its partition, too.
 function standing(info, writes, entries, partition) {
   const behind = writes > 0 && `is ${counted(writes, "write")} behind`;
   if (!info) return `does not answer${behind ? `, and ${behind}` : ""}`;
   const lags = [behind, entries > 0 && `lacks ${counted(entries, "commit")} of partition ${partition}`].filter(Boolean);
   return lags.join(", and ") || (+info.repair_partitions_refilling ? "is copying data" : "is up to date");
-}
-
-// -- a key ---------------------------------------------------------------------------------------
-
-async function askIn(database, commands) {
-  if (!database) return ask(commands);
-  const [selected, ...answers] = await ask([["SELECT", `${database}`], ...commands]);
-  if (selected.error) throw new Error(selected.error);
-  return answers;
-}
-
-// Answers may come in any order, and only those of the latest lookup are shown.
-let latestLookup = 0;
-
-// The context is read first: resolving must not replace a version that was never shown.
-async function lookAtKey(key, database) {
-  const lookup = ++latestLookup;
-  at("versions").replaceChildren();
-  const [value, where, versions, nodes, kind] = await askIn(database, [
-    ["KV.GET", key], ["KV.WHERE", key], ["KV.VERSIONS", key], ["KV.NODES"], ["TYPE", key]]);
-  const [plain] = where.error ? await askIn(database, [["GET", key]]) : [];
-  if (lookup !== latestLookup) return;
-  if (where.error) {
-    if (kind.error) throw new Error(kind.error);
-    write(at("where"), kind.value === "none" ? "There is no such key." : `A ${kind.value} on this node alone.`);
-    at("versions").replaceChildren(...(plain.value ? [made("pre", plain.value)] : []));
-    return;
-  }
-  const place = where.value;
-  write(at("where"), `Slot ${place.slot}, partition ${place.partition}; replicas: ` + place.replicas.map((replica) =>
-    `${replica.address} (${replica.answered === "yes" ? (replica.siblings ? `${replica.siblings} versions`.replace(/^1 versions/, "1 version") : "has nothing")
-      : "does not answer"})`).join(", "));
-  const names = Object.fromEntries((nodes.value ?? place.replicas).map((node) => [node.id, node.address]));
-  const isCollection = kind.value && !["none", "string"].includes(kind.value);
-  const description = kind.value === "ReJSON-RL" ? "(a JSON document: replicas keep the one that was written last)"
-    : `(a ${kind.value}: replicas merge it element by element)`;
-  const found = (versions.value ?? []).map((version) => isCollection ? {...version, value: description} : version);
-  const cards = found.map((version) => card(key, database, version, names, found.length > 1 ? value.value?.[0] : null));
-  at("versions").replaceChildren(...(cards.length ? cards : [made("p", versions.error ?? "There is no such key.")]));
-}
-
-function card(key, database, version, names, context) {
-  const box = made("article");
-  box.append(made("strong", new Date(version.time).toLocaleString()),
-    made("p", `written by ${names[version.server] ?? version.server}; held by ${
-      version.replicas.map((id) => names[id] ?? id).join(", ")}`),
-    made("pre", version.value ?? "(deleted)"));
-  if (context) {
-    const button = made("button", "Keep this one"), shown = performance.now();
-    button.addEventListener("click", async () => {
-      const left = Math.max(1, Math.round(version.ttl - (performance.now() - shown)));
-      const [answer] = await askIn(database, [version.value === null ? ["KV.DEL", key, "CONTEXT", context]
-        : ["KV.SET", key, version.value, "CONTEXT", context, ...(version.ttl > 0 ? ["PX", `${left}`] : [])]]);
-      if (box.isConnected) await lookAtKey(key, database);
-      at("key").focus();
-      if (answer.error) write(at("where"), answer.error);
-    });
-    box.append(button);
-  }
-  return box;
 }
 
 // -- the rest ------------------------------------------------------------------------------------
@@ -506,7 +356,7 @@ async function forEver(work, pause) {
 
 at("look").addEventListener("submit", (event) => {
   event.preventDefault();
-  lookAtKey(at("key").value, +at("database").value).catch((error) => { write(at("where"), error.message); });
+  lookAtKey(at("key").value, +at("database").value);
 });
 forEver(lookAtNodes, 2 * SECOND);
 forEver(lookAtLoad, 2 * SECOND);

@@ -27,6 +27,21 @@ from engine.errors import NeedsDisk
 cdef enum:
     PARKED_BYTES_MIN = 2 << 20
 
+cdef bint is_counting = False
+cdef uint64_t passed_count = 0
+
+
+def count_passed(work):
+    """Call `work`, and return how many entries all merges have passed meanwhile, dead ones included.
+    It is for tests, and exact only while no other thread merges."""
+    global is_counting, passed_count
+    is_counting, passed_count = True, 0
+    try:
+        work()
+    finally:
+        is_counting = False
+    return passed_count
+
 
 cdef inline bint before(const Lane* a, const Lane* b, bint descending) noexcept nogil:
     cdef int order
@@ -159,8 +174,11 @@ cdef class MergeCursor(Cursor):
 
     cdef int _move_on(self, uint32_t i) except -1 nogil:
         """The lane's next entry; the heap is in order again."""
+        global passed_count
         cdef Lane* lane = &self._lanes[i]
         cdef void* cursor = lane.cursor
+        if is_counting:
+            passed_count += 1
         if lane.is_parked:
             self._unpark(lane)
         cdef int step = (<Cursor>cursor).advance()

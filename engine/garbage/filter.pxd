@@ -5,6 +5,7 @@ from libc.stdint cimport uint64_t
 
 cdef class Filter:
     cdef int drops(self, const Entry* e) except -1 nogil
+    cdef const Entry* shrunk(self, const Entry* e) except NULL nogil
 
 
 cdef class GarbageFilter(Filter):

@@ -1,4 +1,4 @@
-"""Compaction filters: they tell a flush or a compaction which entries to leave out.
+"""Compaction filters: they tell a flush or a compaction which entries to leave out, or to store smaller.
 
 The engine's owner may know that a record is dead because of another one, as an item is when its collection
 has been deleted. It sets `engine.schedule.make_filter` to a function `(probe, now_ms) -> Filter`, which is
@@ -19,6 +19,11 @@ cdef class Filter:
         """Return 1 to leave the entry out. Keys ascend. Runs in the step's thread."""
         return 0
 
+    cdef const Entry* shrunk(self, const Entry* e) except NULL nogil:
+        """Return what to store for an entry that is not dropped: itself, or the same version with a shorter
+        value, which is lent until the next call."""
+        return e
+
 
 cdef class GarbageFilter(Filter):
     """Drops all that a rewrite of some tables can do without. `others` probes everything outside them.
@@ -38,3 +43,6 @@ cdef class GarbageFilter(Filter):
         if self.others.newest(e.key, e.key_bytes, 0 if purgeable else e.hlc, &other):
             return newer(&other, e)
         return purgeable
+
+    cdef const Entry* shrunk(self, const Entry* e) except NULL nogil:
+        return e if self.owners is None else self.owners.shrunk(e)

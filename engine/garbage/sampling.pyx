@@ -73,5 +73,7 @@ cdef double share_of_block(TableCursor cursor, Filter filter) except -1 nogil:
         seen += size
         if filter.drops(&cursor.entry):
             dropped += size
+        else:
+            dropped += cursor.entry.value_bytes - filter.shrunk(&cursor.entry).value_bytes
         cursor.advance()
     return <double>dropped / seen if seen else 0

@@ -276,7 +276,7 @@ cdef class Compaction:
                     with gil:
                         self._pass_spared(e.key[:e.key_bytes])
                         self._start_table()
-                self._writer.add(e)
+                self._writer.add(e if self._filter is None else self._filter.shrunk(e))
                 if e.hlc >= self._new_hlc:
                     self._has_new, self._new_at = True, self._writer.size()
                 self.entries_written += 1

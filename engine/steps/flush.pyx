@@ -110,7 +110,7 @@ def add_all(TableWriter writer, Memtable memtable, RangeDeletes range_deletes, F
         while cursor.valid:
             if not range_deletes.covers(&cursor.entry) and (
                     filter is None or not filter.drops(&cursor.entry)):
-                writer.add(&cursor.entry)
+                writer.add(&cursor.entry if filter is None else filter.shrunk(&cursor.entry))
                 added += 1
             cursor.advance()
     return added

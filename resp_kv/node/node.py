@@ -121,6 +121,8 @@ class Node(Running):
         self.clients.pop(client.id, None)
         self.debugging_clients.discard(client)
         self.dump_requests.pop(client.id, None)
+        if client.transaction is not None:
+            client.transaction.pins = None
         self.observers.leave(client)
         self.waiting.remove(client)
 

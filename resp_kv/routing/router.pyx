@@ -35,6 +35,7 @@ from resp_kv.commands.connections.transactions import WATCH_REFUSED
 from resp_kv.commands.legacy.version_gate import check_command
 from resp_kv.commands.scattering import check_before_scattering
 from resp_kv.commands.scripts.scripts import scripts_of
+from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import BLOCKED
@@ -68,6 +69,7 @@ class Router:
     def __init__(self, node, coordinator, locks, *, siblings_max):
         self.node, self.coordinator, self.locks = node, coordinator, locks
         self.shared, self.scripts = node.keyspaces[0].shared, partial(scripts_of, node)
+        self.script_cache = shelf_of(node).scripts
         self.durability = Durability(node, coordinator)
         self.blocked = None              # the BlockedClients
         self.advised, self.scans = set(), ClusterScans(node, coordinator, self.advise)

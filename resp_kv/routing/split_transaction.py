@@ -92,6 +92,7 @@ class SplitTransaction:
 
     def __init__(self, router: Any, client: Any, job: Any, named: list[list[bytes]]) -> None:
         self.router, self.client, self.job = router, client, job
+        self.pins = client.transaction.pins
         self.budget = ReplyBudget(client)
         self.steps = [Step(db, row, args, own) for (db, row, args), own
                       in zip(in_databases(client, job.queued), named, strict=True)]
@@ -186,8 +187,11 @@ class SplitTransaction:
 
     def run(self) -> Generator[int, None, Any]:
         """Run it as the generator of a command does, and return the reply of EXEC."""
-        with self.router.node.observers.tracking.holding(self.client):
-            return (yield from self.run_steps())
+        try:
+            with self.router.node.observers.tracking.holding(self.client):
+                return (yield from self.run_steps())
+        finally:
+            self.pins = None
 
     def run_steps(self) -> Generator[int, None, Any]:
         client, ahead = self.client, self.count_ahead()

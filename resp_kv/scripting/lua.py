@@ -1,5 +1,8 @@
 """The Lua state of a node: made of sandbox.lua, libraries.lua and patterns.lua, and what these ask of the
 host. One script runs at a time.
+
+Cached scripts take nothing from the memory of the one that runs: its limits are raised by what they hold, and
+by what they have left to the garbage collector. Lua's own pace of collecting lags behind large allocations.
 """
 
 import hashlib
@@ -15,6 +18,7 @@ log = logging.getLogger("resp_kv.scripts")
 MEMORY_BYTES_MAX = 128 << 20             # several copies of the largest value
 ALL_MEMORY_BYTES_MAX = 384 << 20         # where a single call of Lua's own asks for more it is refused
 MEMORY_BYTES_MIN, LIMIT_DIVISOR = 24 << 20, 8      # of a node that has a memory limit
+GARBAGE_BYTES_MIN, GARBAGE_DIVISOR = 1 << 20, 4    # of all in use: from there on it is collected
 NO_MEMORY = f"ERR not enough memory: scripts have {MEMORY_BYTES_MAX >> 20} MB, or less under a low maxmemory"
 # Read at the start: by the first script, another release may be installed in their place.
 SOURCES = {name: files("resp_kv.scripting").joinpath(name).read_bytes()
@@ -27,12 +31,22 @@ def sha1(text):
     return hashlib.sha1(text, usedforsecurity=False).hexdigest().encode()
 
 
+def share_of(limit_bytes):
+    """Return the memory of scripts at a node with this memory limit; 0 is none."""
+    if not limit_bytes:
+        return MEMORY_BYTES_MAX
+    return min(MEMORY_BYTES_MAX, max(MEMORY_BYTES_MIN, limit_bytes // LIMIT_DIVISOR))
+
+
 class Lua:
     """`node` has the `redis_version`, which may rise. `clock` is behind os.clock."""
 
     def __init__(self, node, clock):
         self.node, self.clock = node, clock
         self.state = State(MEMORY_BYTES_MAX, ALL_MEMORY_BYTES_MAX, NO_MEMORY.encode())
+        self.bytes_max = MEMORY_BYTES_MAX
+        self.cached_bytes = 0
+        self.garbage_bytes = 0           # that compiling and the cache have left since `collect`
         host = self.functions()
         libraries, = self.ran("libraries.lua", host)
         bounded, = self.ran("patterns.lua", host)
@@ -41,11 +55,8 @@ class Lua:
 
     def fit(self, limit_bytes):
         """Keep to a share of the node's memory limit; 0 is none."""
-        share = max(MEMORY_BYTES_MIN, limit_bytes // LIMIT_DIVISOR)
-        if limit_bytes and share < MEMORY_BYTES_MAX:
-            self.state.limit_memory(share, 2 * share)
-        else:
-            self.state.limit_memory(MEMORY_BYTES_MAX, ALL_MEMORY_BYTES_MAX)
+        share = self.bytes_max = share_of(limit_bytes)
+        self.state.limit_memory(share, 2 * share if share < MEMORY_BYTES_MAX else ALL_MEMORY_BYTES_MAX)
 
     def ran(self, name, *arguments):
         """What one of the files returns."""
@@ -61,10 +72,39 @@ class Lua:
 
     def compile(self, text, name):
         """A function of Lua. Raises ScriptFailed."""
-        function, *problem = self.asked(self.compiled, text, name)
+        return self.compile_and_measure(text, name)[0]
+
+    def compile_and_measure(self, text, name):
+        """Return a function of Lua, and at most how many bytes it holds. The length of the text stands for
+        the strings that Lua had already. Raises ScriptFailed."""
+        function, problem, size = self.asked(self.compiled, text, name)
+        if problem == b"not enough memory":
+            self.collect()
+            function, problem, size = self.asked(self.compiled, text, name)
+        self.garbage_bytes += len(text)
         if function is None:
-            raise ScriptFailed(as_text(problem[0]))
-        return function
+            self.garbage_bytes += int(size)
+            self.collect_if_due()
+            raise ScriptFailed(as_text(problem))
+        return function, int(size) + len(text)
+
+    def note_cached(self, size):
+        self.cached_bytes += size
+        self.state.exempt(self.cached_bytes + self.garbage_bytes)
+
+    def note_dropped(self, size):
+        self.cached_bytes -= size
+        self.garbage_bytes += size
+
+    def collect_if_due(self):
+        is_due = self.garbage_bytes > max(GARBAGE_BYTES_MIN, self.bytes_used // GARBAGE_DIVISOR)
+        if is_due and self.run is None:
+            self.collect()
+
+    def collect(self):
+        self.state.collect()
+        self.garbage_bytes = 0
+        self.state.exempt(self.cached_bytes)
 
     @property
     def run(self):

@@ -114,6 +114,7 @@ cdef class State:
     cdef lua_State* lua
     cdef Memory memory
     cdef size_t bytes_max
+    cdef size_t exempt_bytes       # by which both limits are raised
     cdef size_t given              # bytes, since a command or a function has begun to answer
     cdef public size_t given_max   # at once
     cdef public object run
@@ -163,7 +164,15 @@ cdef class State:
 
     def limit_memory(self, size_t bytes_max, size_t all_bytes_max):
         self.bytes_max = self.given_max = bytes_max
-        self.memory.bytes_max = all_bytes_max
+        self.memory.bytes_max = all_bytes_max + self.exempt_bytes
+
+    def exempt(self, size_t exempt_bytes):
+        """Say how much of the memory in use counts against neither limit."""
+        self.memory.bytes_max = self.memory.bytes_max - self.exempt_bytes + exempt_bytes
+        self.exempt_bytes = exempt_bytes
+
+    def collect(self):
+        lua_gc(self.lua, COLLECT, 0)
 
     def load(self, bytes source, bytes name):
         """The Value of a chunk. Raises LuaFailed."""
@@ -199,10 +208,10 @@ cdef class State:
         return LuaFailed(None if text == b"not enough memory" else text)
 
     cdef bint is_full(self) noexcept:
-        if self.memory.used <= self.bytes_max:
+        if self.memory.used <= self.bytes_max + self.exempt_bytes:
             return False
         lua_gc(self.lua, COLLECT, 0)
-        return self.memory.used > self.bytes_max
+        return self.memory.used > self.bytes_max + self.exempt_bytes
 
     # -- scripts ------------------------------------------------------------------------------
 

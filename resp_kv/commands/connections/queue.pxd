@@ -12,5 +12,6 @@ cdef class Transaction:
     cdef readonly bint writes              # a queued command may write
     cdef readonly bint selects             # SELECT is among them
     cdef readonly bint has_only_keys       # each of them works on the keys that it names, and on nothing else
+    cdef public object pins                # the Pins of its EVALSHAs, or None
     cpdef int queue(self, client, Command row, list args) except -1
     cpdef int stow(self) except -1

@@ -2,18 +2,21 @@
 
 While memory is short they wait in a spool (resp/buffered.pyx)."""
 
-from resp_kv.commands.row cimport GATED, KEYS, ONE_KEY, SCATTER
+from resp_kv.commands.row cimport BY_SHA, GATED, KEYS, ONE_KEY, SCATTER
+from resp_kv.commands.scripts.cache cimport Pins, new_pins
 from resp_kv.node.traffic cimport Traffic
 from resp_kv.resp.buffered cimport SPOOLED_BYTES_MIN, note_buffered
 
 import marshal
 
 from resp_kv.commands.legacy.version_gate import check_command
+from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.errors import CommandError
 from resp_kv.resp.spool import Spool
 
 cdef enum:
     ARGUMENT_OVERHEAD_BYTES = 48
+    PINNED_CACHES_MAX = 2                  # times the size of the script cache
 
 
 cdef class Transaction:
@@ -60,6 +63,8 @@ cdef class Transaction:
                                "has the levels of its connection (KV.CONSISTENCY)")
         if row.traits & GATED:
             check_command(client, row.name, args)
+        if row.traits & BY_SHA and not self.broken:
+            pin_script(self, client.node, args[1])
         self.commands.append((row, args))
         self.count += 1
         self.writes |= row.is_write
@@ -75,6 +80,19 @@ cdef class Transaction:
             raise CommandError("ERR the queued commands reach the client query buffer limit "
                                "(directive client-query-buffer-limit), closing the connection")
         return 0
+
+
+cdef int pin_script(Transaction transaction, node, bytes sha) except -1:
+    """Raises CommandError."""
+    if transaction.pins is None:
+        transaction.pins = new_pins(shelf_of(node).scripts)
+    cdef Pins pins = transaction.pins
+    pins.add(sha, len(sha))
+    if pins.size > PINNED_CACHES_MAX * pins.cache.bytes_max:
+        transaction.pins = None
+        raise CommandError("ERR the scripts of a transaction may have at most "
+                           f"{PINNED_CACHES_MAX * pins.cache.bytes_max >> 20} MB")
+    return 0
 
 
 def read_group(spool, list rows, Py_ssize_t size):

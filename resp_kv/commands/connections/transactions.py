@@ -123,12 +123,13 @@ def execute(client, args):
     preload(client, transaction.queued)
     end(client)
     if concerns_others(client.node, transaction.queued):
-        return run_with_other_nodes(client, transaction.queued)
+        return run_with_other_nodes(client, transaction)
     return run(client, transaction.queued)
 
 
-def run_with_other_nodes(client, queued):
+def run_with_other_nodes(client, transaction):
     """A transaction with keys does not come here on a cluster, so no key can change during the first wait."""
+    queued = transaction.queued
     if changes_shared_users(client.node, queued):
         yield from catch_up_users(client)
     return (yield from confirm_transaction(client, queued, run(client, queued)))

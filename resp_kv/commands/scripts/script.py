@@ -24,7 +24,7 @@ EVERYWHERE = ("request_policy:all_nodes", "response_policy:all_succeeded")
 def load(client, args):
     scripts = scripts_of(client.node)
     script = scripts.load(args[2])
-    scripts.shelf.share(args[2])
+    scripts.shelf.share(script)
     yield from propagate(client)
     return script.sha
 

@@ -2,6 +2,8 @@ from collections.abc import Set
 from typing import Any
 
 from resp_kv.commands.call import CompiledHandler
+from resp_kv.commands.scripts.cache import Script
+from resp_kv.commands.scripts.compiled import CompiledScripts
 from resp_kv.commands.scripts.shelf import Shelf
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import Encoded
@@ -16,15 +18,11 @@ EVALSHA: CompiledHandler
 EVAL_RO: CompiledHandler
 EVALSHA_RO: CompiledHandler
 
-class Script:
-    text: bytes
-    sha: bytes
-
 class Scripts:
     functions: Any
     shelf: Shelf
     lua: Lua
-    known: dict[bytes, Script]
+    compiled: CompiledScripts
     running: Any
     def __init__(self, shelf: Shelf, traffic: object) -> None: ...
     def load(self, text: bytes) -> Script: ...
@@ -40,7 +38,6 @@ class Scripts:
     def busy(self) -> CommandError: ...
     def kill(self, killer: str) -> None: ...
     def flush(self) -> None: ...
-    def forget(self) -> None: ...
 
 def scripts_of(node: Any) -> Scripts: ...
 def keys_and_arguments(args: list[bytes]) -> tuple[list[bytes], list[bytes]]: ...

@@ -1,11 +1,10 @@
-"""The scripts of a node: their texts by SHA-1, compiled once; the one that runs; and the body of EVAL."""
+"""The scripts of a node: compiling those of its cache, the one that runs, and the body of EVAL."""
 
 cimport cython
 from cluster.placement.keys cimport WHOLE, key_slot
 from cluster.storage.shared cimport Shared
-from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
+from cpython.bytes cimport PyBytes_AS_STRING
 from libc.stdint cimport int64_t
-from libc.string cimport memcmp
 from resp_kv.commands.call cimport DONE, compiled, word, words
 from resp_kv.resp.numbers cimport parse_integer
 from resp_kv.resp.parser cimport Arg
@@ -16,14 +15,15 @@ from functools import partial
 from cluster.errors import NeedsDisk
 from resp_kv.commands.legacy.version_gate import refusal_of
 from resp_kv.commands.read_port import refusal_of_write_flag, was_made_read_only
+from resp_kv.commands.scripts.cache import EVALUATED, LOADED
+from resp_kv.commands.scripts.compiled import CompiledScripts
 from resp_kv.commands.scripts.run import KILLED
 from resp_kv.commands.scripts.shelf import NO_SCRIPTS, shelf_of
 from resp_kv.errors import CommandError, NotAnInteger, ScriptKilled
 from resp_kv.node.legacy import is_upgraded
 from resp_kv.resp.values import Encoded
-from resp_kv.scripting.lua import Lua, ScriptFailed, sha1
+from resp_kv.scripting.lua import Lua, ScriptFailed
 
-SCRIPTS_MAX = 10_000
 FLAGS = "no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"
 SHA_COMMANDS, TEXT_COMMANDS = (b"evalsha", b"evalsha_ro"), (b"eval", b"eval_ro")
 NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL."
@@ -34,51 +34,37 @@ UNKILLABLE = (
     "the script termination or kill the server in a hard way using the SHUTDOWN NOSAVE command.")
 
 
-cdef class Script:
-    """`function` is the compiled body."""
-
-    def __init__(self, text, sha, function, flags):
-        self.text, self.sha, self.name, self.function = text, sha, sha.decode(), function
-        self.read_only = "no-writes" in flags
-
-
 @cython.final
 cdef class Scripts:
-    """`shelf` has the scripts of other nodes."""
+    """`shelf` has their texts."""
 
     def __init__(self, shelf, Traffic traffic):
         self.shelf, self.traffic, self.lua = shelf, traffic, Lua(shelf.node, partial(clock_of, shelf.node))
         self.execute_in_lua = self.lua.state.execute
-        self.known = {}             # sha -> Script, the one that was not used for the longest time first
-        self.by_text = {}           # the same
+        self.cache = shelf.scripts
+        self.compiled = CompiledScripts(self.lua)
+        self.cache.on_evicted = self.compiled.drop
         self.running = None         # the Run under way
         self.functions = None       # functions.py, from the first use on
 
-    cdef Script at_hand(self, const char* text, Py_ssize_t size, bint by_sha):
-        """Return the compiled Script of this SHA-1 or text, or None."""
-        cdef bytes latest
-        if self.latest is not None:
-            latest = self.latest.sha if by_sha else self.latest.text
-            if PyBytes_GET_SIZE(latest) == size and memcmp(PyBytes_AS_STRING(latest), text, size) == 0:
-                return self.latest
-        cdef Script script = (self.known if by_sha else self.by_text).get(text[:size])
-        return None if script is None else self.find(script.sha)
+    def load(self, bytes text):
+        """Return the Script for a SCRIPT LOAD. Raises CommandError."""
+        cdef Script script = self.cache.by_text.get(text)
+        if script is None or script.name is None:
+            return self.compile(text, LOADED)
+        return self.cache.add(text, LOADED)
 
-    cpdef Script load(self, bytes text):
-        """The Script. Raises CommandError."""
-        cdef Script script = self.by_text.get(text)
-        if script is not None:
-            return self.find(script.sha)
+    cdef Script compile(self, bytes text, int origin):
+        """Return the cached Script of a text, with its function. Raises CommandError."""
         flags, body = without_shebang(text)
         try:
-            script = Script(text, sha1(text), self.lua.compile(body, b"@user_script"), flags)
+            function, size = self.lua.compile_and_measure(body, b"@user_script")
         except ScriptFailed as failure:
             raise CommandError(f"ERR Error compiling script (new function): {failure.text}") from None
-        while len(self.known) >= SCRIPTS_MAX:
-            del self.by_text[self.known.pop(next(iter(self.known))).text]
-            self.shelf.node.stats.evicted_scripts += 1
-        self.known[script.sha] = self.by_text[text] = self.latest = script
-        self.shelf.share_new(text)
+        cdef Script script = self.cache.add(text, origin)
+        self.compiled.add(script, function, size, script.name is None)
+        script.name = script.sha.decode()
+        script.read_only = "no-writes" in flags
         return script
 
     def spelled_out(self, args):
@@ -86,24 +72,20 @@ cdef class Scripts:
         EVAL is known from then on, as if it had run here."""
         name = args[0].lower()
         if name not in SHA_COMMANDS:
-            if name in TEXT_COMMANDS and args[1] not in self.by_text:
-                self.shelf.note(args[1])
+            if name in TEXT_COMMANDS:
+                self.cache.add(args[1], EVALUATED)
             return args
-        script = self.known.get(args[1].lower())
-        text = self.shelf.scripts.get(args[1].lower()) if script is None else script.text
-        return args if text is None else with_text(args, text)
+        script = self.cache.peek(args[1])
+        return args if script is None else with_text(args, script.text)
 
     def knows(self, sha):
-        return sha.lower() in self.known or sha.lower() in self.shelf.scripts
+        return self.cache.peek(sha) is not None
 
-    cpdef Script find(self, bytes sha):
-        """The Script of a SHA-1. Raises CommandError."""
-        cdef Script script = self.known.pop(sha, None) or self.known.pop(sha.lower(), None)
-        if script is None and sha.lower() in self.shelf.scripts:
-            return self.load(self.shelf.scripts[sha.lower()])
+    def find(self, bytes sha):
+        """The Script of a SHA-1, which may not be compiled. Raises CommandError."""
+        script = self.cache.peek(sha)
         if script is None:
             raise CommandError(NO_SCRIPT)
-        self.known[script.sha] = self.latest = script
         return script
 
     cpdef bytes evaluate(self, Call call, Script script, list keys, list argv, bint read_only, slots):
@@ -111,6 +93,9 @@ cdef class Scripts:
         reads is read on the spot. Raises CommandError, NeedsDisk."""
         cdef Run run = Run.__new__(Run)
         cdef int resp = 3 if call.reply.resp3 else 2
+        if script.function is None:
+            script = self.compile(script.text, script.origin)
+        function = script.function
         run.prepare(call, self.traffic, read_only or script.read_only, slots, script.name)
         if read_only and not script.read_only:
             if script.text.startswith(b"#!"):
@@ -122,7 +107,7 @@ cdef class Scripts:
         cdef bint was_synchronous = shared.synchronous
         shared.synchronous = True
         try:
-            return self.execute_now(run, script.function, keys, argv, resp, False)
+            return self.execute_now(run, function, keys, argv, resp, False)
         finally:
             shared.synchronous = was_synchronous
 
@@ -177,11 +162,6 @@ cdef class Scripts:
         self.shelf.forget_scripts()
         self.shelf.tell(NO_SCRIPTS)
 
-    def forget(self):
-        self.known.clear()
-        self.by_text.clear()
-        self.latest = None
-
 
 def clock_of(node):
     """Return what os.clock gives, the seconds of processor time; or None, and why a script may not ask."""
@@ -207,9 +187,12 @@ cdef int run_script(Call call, bint by_sha, bint read_only) except -1:
     cdef Py_ssize_t keys_end = 3 + key_count(call.argv[2], call.argc)
     if scripts is None:
         scripts = scripts_of(call.node)
-    cdef Script script = scripts.at_hand(call.argv[1].text, call.argv[1].size, by_sha)
+    cdef Script script = scripts.cache.use(call.argv[1].text, call.argv[1].size, by_sha)
     if script is None:
-        script = scripts.find(word(call, 1)) if by_sha else scripts.load(word(call, 1))
+        if by_sha:
+            raise CommandError(NO_SCRIPT)
+        script = scripts.compile(word(call, 1), EVALUATED)
+        scripts.shelf.share(script)
     cdef list keys = words(call, 3, keys_end)
     cdef bytes reply = scripts.evaluate(call, script, keys, words(call, keys_end, call.argc), read_only,
                                         slots_for(call, keys) if scripts.traffic.replicated else None)

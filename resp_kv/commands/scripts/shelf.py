@@ -9,24 +9,27 @@ A cluster client sends FUNCTION LOAD or DELETE to every master, and all but the 
 by then. So a node remembers the changes that only other nodes have told it, and accepts each of them once.
 
     between nodes   "l" and a name: stamp:u64, then the code, nothing if it is deleted
-                    "s": the text of a script        "x": forget all scripts
+                    "k": the text of a loaded script     "e": that of an EVAL
+                    "s": either, below cluster version 4     "x": forget all scripts
 """
 
 import logging
 import re
 from functools import partial
-from itertools import accumulate
 from struct import pack, unpack_from
 
+from cluster.placement.cluster_version import SCRIPT_ORIGINS
+from resp_kv.commands.scripts.cache import EVALUATED, LOADED, UNSPECIFIED, ScriptCache
 from resp_kv.errors import CommandError
 from resp_kv.messages.channels import CODE_KIND
-from resp_kv.scripting.lua import sha1
+from resp_kv.scripting.lua import share_of
 
 log = logging.getLogger("resp_kv.scripting")
 
-LIBRARY, SCRIPT, NO_SCRIPTS = b"l", b"s", b"x"
+LIBRARY, NO_SCRIPTS = b"l", b"x"
+SCRIPT_KEYS = {EVALUATED: b"e", UNSPECIFIED: b"s", LOADED: b"k"}
+ORIGINS = {key: origin for origin, key in SCRIPT_KEYS.items()}
 DELETED_MAX = 1000
-SCRIPTS_MAX, SCRIPTS_BYTES_MAX = 10_000, 32 << 20
 GREETING_BYTES_MAX = 4 << 20         # of the scripts that a new connection carries
 STAMP_BYTES = 8
 ENDED_IMPORT = "resp_kv_ended_import_"       # see cli/transfer/follow/target/marks.py
@@ -39,11 +42,11 @@ def shelf_of(node):
 
 
 class Shelf:
-    """`changes` counts those of the libraries. `scripts`: of other nodes, {SHA-1: text}."""
+    """`changes` counts those of the libraries."""
 
     def __init__(self, node):
         self.node, self.kept, self.changes = node, None, 0
-        self.scripts, self.texts, self.script_bytes = {}, set(), 0
+        self.scripts = ScriptCache(node.stats, share_of(node.config.sizing.limit_bytes))
         self.unconfirmed = set()         # libraries whose last change no client has asked of this node
 
     @property
@@ -101,34 +104,34 @@ class Shelf:
 
     # -- scripts ------------------------------------------------------------------------------
 
-    def share(self, text):
-        """Tell the other nodes of a script that a client has given."""
-        if self.node.relay is not None:
-            self.note(text)
-        self.tell(SCRIPT, text)
+    def share(self, script):
+        """Tell the other nodes of a Script that a client has given."""
+        if script.origin == LOADED or len(script.text) <= GREETING_BYTES_MAX:
+            self.tell(self.key_of(script), script.text)
 
-    def share_new(self, text):
-        """Share a script that was just compiled for EVAL, unless it has come from another node."""
-        if self.node.relay is not None and text not in self.texts and len(text) <= GREETING_BYTES_MAX:
-            self.share(text)
+    def key_of(self, script):
+        return SCRIPT_KEYS[script.origin if self.node.cluster_version >= SCRIPT_ORIGINS else UNSPECIFIED]
 
-    def note(self, text):
-        """One that another node was given."""
-        if text in self.texts:             # (so an EVAL that comes again costs no SHA-1)
-            return
-        self.scripts[sha1(text)] = text
-        self.texts.add(text)
-        self.script_bytes += len(text)
-        while self.script_bytes > SCRIPTS_BYTES_MAX or len(self.scripts) > SCRIPTS_MAX:
-            oldest = self.scripts.pop(next(iter(self.scripts)))
-            self.texts.discard(oldest)
-            self.script_bytes -= len(oldest)
+    def latest_scripts(self):
+        """Return [(key, body), ...] for a new connection. Loaded scripts get its room first."""
+        chosen, room = [], GREETING_BYTES_MAX
+        for script in reversed(self.scripts.in_order()):
+            if len(script.text) <= room:
+                room -= len(script.text)
+                chosen.append((self.key_of(script), script.text))
+        return chosen[::-1]
+
+    def fit(self, limit_bytes):
+        """Keep scripts to their share of the node's memory limit; 0 is none."""
+        self.scripts.resize(share_of(limit_bytes))
+        if self.node.scripts is not None:
+            self.node.scripts.lua.fit(limit_bytes)
+            self.node.scripts.compiled.trim()
 
     def forget_scripts(self):
-        """Those that have run here, too."""
-        self.scripts, self.texts, self.script_bytes = {}, set(), 0
+        self.scripts.clear()
         if self.node.scripts is not None:
-            self.node.scripts.forget()
+            self.node.scripts.compiled.clear()
 
     # -- between nodes ------------------------------------------------------------------------
 
@@ -143,19 +146,17 @@ class Shelf:
 
     def everything(self):
         """[(key, body), ...] for a node that may know less."""
-        latest = list(reversed(self.scripts.values()))
-        scripts = [(SCRIPT, text) for text, size in zip(latest, accumulate(map(len, latest)))
-                   if size <= GREETING_BYTES_MAX]
+        scripts = self.latest_scripts()
         try:
-            return [*map(self.told, self.libraries), *reversed(scripts)]
+            return [*map(self.told, self.libraries), *scripts]
         except CommandError as error:
             log.warning("other nodes are not told of this one's libraries: %s", error.text)
             return scripts
 
     def heard(self, key, body):
         """What another node tells. Raises ValueError."""
-        if key == SCRIPT:
-            self.note(body)
+        if key in ORIGINS:
+            self.scripts.add(body, ORIGINS[key])
         elif key == NO_SCRIPTS:
             self.forget_scripts()
         elif re.fullmatch(rb"l\w+", key) and len(body) >= STAMP_BYTES:

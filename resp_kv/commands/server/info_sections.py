@@ -105,7 +105,6 @@ def memory(node):
         ("allocator_muzzy", 0),
         ("total_system_memory", total), ("total_system_memory_human", human(total)),
         *scripts(node),
-        *at_rest("used_memory_functions used_memory_scripts"), ("used_memory_scripts_human", "0B"),
         ("maxmemory", maxmemory), ("maxmemory_human", human(maxmemory)),
         ("maxmemory_policy", node.config.get("maxmemory-policy")),
         ("allocator_frag_ratio", "1.00"), ("allocator_frag_bytes", 0),
@@ -163,15 +162,17 @@ def scripts(node):
     """Lua is there from the first script on."""
     known = node.scripts
     functions = known.functions if known is not None else None
+    cache = shelf_of(node).scripts
     used = known.lua.bytes_used if known is not None else 0
     return [
         ("used_memory_lua", used), ("used_memory_vm_eval", used), ("used_memory_lua_human", human(used)),
-        ("used_memory_scripts_eval", 0),
-        ("number_of_cached_scripts", len(known.known) if known is not None else 0),
+        ("used_memory_scripts_eval", cache.bytes_used),
+        ("number_of_cached_scripts", len(cache)),
         ("number_of_functions", len(functions.functions) if functions is not None else 0),
         ("number_of_libraries", len(functions.libraries) if functions is not None else 0),
         ("used_memory_vm_functions", 0), ("used_memory_vm_total", used),      # one Lua state runs both
-        ("used_memory_vm_total_human", human(used)),
+        ("used_memory_vm_total_human", human(used)), ("used_memory_functions", 0),
+        ("used_memory_scripts", cache.bytes_used), ("used_memory_scripts_human", human(cache.bytes_used)),
     ]
 
 

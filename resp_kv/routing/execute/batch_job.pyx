@@ -242,7 +242,8 @@ cdef class BatchJob(Job):
         return [(<Command>line.row, self.arguments(line))
                 for line in self.lines[:self.line_count] if line.row != NULL]
 
-    def lacks_script(self, scripts):
+    def script_digests(self):
+        cdef list digests = []
         cdef const Line* line
         cdef const Arg* sha
         cdef bytes last = None
@@ -251,9 +252,8 @@ cdef class BatchJob(Job):
                 sha = &self.words[line.first_word + 1]
                 if last is None or len(last) != sha.size or memcmp(<char*>last, sha.text, sha.size):
                     last = sha.text[:sha.size]
-                    if not scripts().knows(last):
-                        return True
-        return False
+                    digests.append(last)
+        return digests
 
     # -- its keys -----------------------------------------------------------------------------
 

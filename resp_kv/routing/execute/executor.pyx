@@ -70,7 +70,7 @@ cdef int execute_incoming(router, IncomingCommand command) except -1:
             command.answer(None, "CLUSTERDOWN this node holds no replica of the key")
         elif job.row is not None and job.row.route == SCAN and not is_in_whole(command.key):
             raise BadFrame("a scan as a command")
-        elif command.flags & SHA_ONLY and job.lacks_script(router.scripts):
+        elif not incoming.pin_scripts() and command.flags & SHA_ONLY:
             command.answer(None, UNKNOWN_SCRIPT)
         else:
             incoming.begin()

@@ -25,7 +25,9 @@ cdef class RoutedJob(Task):
     cdef bint is_unticketed            # its leader would run it without the log
     cdef Ticket ticket                 # of its current attempt at another node
     cdef dict receipts                 # partition -> the stored key of its receipt there, or None
+    cdef object pins                   # the Pins of its EVALSHAs until it is answered, or None
     cdef int prepare(self, router, Job job, then) except -1
+    cdef bint pin_scripts(self) except -1
     cdef int start(self) except -1
     cdef object run_job(self, View view)
     cdef int answer_with_report(self, list lines, bytes reply) except -1

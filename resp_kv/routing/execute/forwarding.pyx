@@ -28,6 +28,7 @@ from cluster.storage.shared cimport Shared
 from libc.stdint cimport uint64_t
 from resp_kv.commands.messages.report cimport deliver, deliver_apart
 from resp_kv.commands.row cimport WATCH
+from resp_kv.commands.scripts.cache cimport Pins, new_pins
 from resp_kv.node.running cimport Running
 from resp_kv.resp.buffered cimport SMALL_BUFFER_BYTES
 from resp_kv.resp.encoding cimport encoded_reply, is_reply
@@ -58,6 +59,8 @@ cdef int route_job(router, Job job, then) except -1:
     """Run a job wherever that has to be. `then(encoded reply, Failure)` is called once, with one None."""
     cdef RoutedJob routed = RoutedJob.__new__(RoutedJob)
     routed.prepare(router, job, then)
+    if not job.is_batch:               # a Batch has pinned them
+        routed.pin_scripts()
     return routed.start()
 
 
@@ -68,6 +71,19 @@ cdef class RoutedJob(Task):
         self.deadline = job.deadline if job.deadline is not None else new_deadline(
             self.coordinator.roster, job.levels.write_timeout_ms, job.levels.read_timeout_ms)
         return 0
+
+    cdef bint pin_scripts(self) except -1:
+        """Keep the scripts that the job names by their SHA-1. Return whether this node has them all."""
+        if not self.job.may_run_script():
+            return True
+        cdef Pins pins = new_pins(self.router.script_cache)
+        cdef bint has_all = True
+        cdef bytes sha
+        for sha in self.job.script_digests():
+            pins.add(sha, len(sha))
+            has_all &= pins.cache.peek(sha) is not None
+        self.pins = pins
+        return has_all
 
     cdef int start(self) except -1:
         cdef Job job = self.job
@@ -99,6 +115,7 @@ cdef class RoutedJob(Task):
     cdef int note_answered(self) except -1:
         self.check_unanswered()
         self.is_answered = True
+        self.pins = None
         return 0
 
     cdef int answer(self, bytes reply, error) except -1:

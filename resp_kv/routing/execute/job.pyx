@@ -156,10 +156,9 @@ cdef class Job:
                 return True
         return False
 
-    def lacks_script(self, scripts):
-        """Return whether it names a script by a digest that the node's `scripts()` do not know."""
-        return any([(<Command>row).traits & BY_SHA and not scripts().knows(args[1])
-                    for row, args in self.commands()])
+    def script_digests(self):
+        """Return the SHA-1s that its EVALSHAs name."""
+        return [args[1] for row, args in self.commands() if (<Command>row).traits & BY_SHA]
 
     cdef bint has_effects(self) except -1:
         """Return whether it may write or publish, so that it must not run twice."""

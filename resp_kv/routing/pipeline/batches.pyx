@@ -28,6 +28,7 @@ from cluster.placement.keys cimport DATABASE_AT
 from libc.string cimport memchr, memcmp
 from resp_kv.commands.row cimport (
     BLOCKING, BY_SHA, KEYS, ONE_KEY, QUICK, SCATTER, SCRIPT, SORT, TWO_DATABASES, VERSIONED)
+from resp_kv.commands.scripts.cache cimport Pins, new_pins
 from resp_kv.resp.encoding cimport behind_reply, write_command
 from resp_kv.resp.parser cimport Parser
 from resp_kv.resp.writer cimport ReplyBuffer
@@ -116,6 +117,7 @@ cdef class Batch:
     cdef list replies
     cdef dict clients                  # Pipeline -> its client, which it forgets when the connection ends
     cdef list script_texts             # of its EVALs, or None
+    cdef Pins pins                     # of its EVALSHAs, or None
     cdef list singles, outcomes        # the Batches that go one by one, and (reply, error) of those that went
     cdef object later_parts            # the deque of Batches of which the next leaves after this one, or None
     cdef Py_ssize_t commands, slow
@@ -159,6 +161,11 @@ cdef class Batch:
         if last is None or len(last) != size or memcmp(<char*>last, text, size):
             self.script_texts.append(text[:size])
         return 0
+
+    cdef int pin_script(self, const char* sha, Py_ssize_t size) except -1:
+        if self.pins is None:
+            self.pins = new_pins(self.router.script_cache)
+        return self.pins.add(sha, size)
 
     cdef int launch(self, then=None) except -1:
         """Send it as one job."""
@@ -395,6 +402,7 @@ cdef class Batch:
             if part is None:
                 part = parts[label] = new_batch(self.router, self.roster, self.db, self.resp, self.levels)
                 part.script_texts = self.script_texts
+                part.pins = self.pins
             part.clients[pending.pipeline] = self.clients[pending.pipeline]
             part.text.raw(<char*>text + at, pending.text_bytes)
             at += pending.text_bytes
@@ -454,6 +462,8 @@ cdef bint enqueue(Pipeline pipeline, Job job, bint touches_others, bint silent) 
         batch.slow += not row.traits & QUICK
         if has_text(row):
             batch.note_script(args[1], len(args[1]))
+        elif row.traits & BY_SHA:
+            batch.pin_script(args[1], len(args[1]))
     batch.add(pending, start, 1)
     return True
 
@@ -473,6 +483,8 @@ cdef bint enqueue_words(Pipeline pipeline, Command row, const Words* words, keys
     batch.slow += not row.traits & QUICK
     if has_text(row):
         batch.note_script(words.argv[1].text, words.argv[1].size)
+    elif row.traits & BY_SHA:
+        batch.pin_script(words.argv[1].text, words.argv[1].size)
     batch.add(pending, start, 1)
     return True
 

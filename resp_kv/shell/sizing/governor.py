@@ -132,8 +132,8 @@ class Governor:
             for apply, cap in BUFFERS:
                 apply(cap.under(sizing.limit_bytes))
             write_limit.fit(sizing.ceiling_bytes)
-            if self.node.scripts is not None:
-                self.node.scripts.lua.fit(sizing.limit_bytes)
+            if self.node.shelf is not None:
+                self.node.shelf.fit(sizing.limit_bytes)
         if not sizing.limit_bytes:
             self.scale = 1.0
         whole_bytes = sizing.limit_bytes // 2 or machine_bytes() * 3 // 4

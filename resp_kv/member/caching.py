@@ -198,7 +198,7 @@ class Caching(PeerProtocol):
         """A note without a timestamp is of a version that nobody announces."""
         if not self.is_wanted:
             return
-        has_weak_readers = self.observers.departures.has_weak_readers()
+        has_weak_readers = bool(self.tracking.weak_readers)
         are_tracked = self.registrations.covers_all(notes)
         has_fallbacks = self.has_fallbacks
         began_hlc = max(self.began_hlc.values(), default=0)

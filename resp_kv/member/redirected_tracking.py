@@ -43,8 +43,8 @@ class RedirectedTracking(PeerProtocol):
 
     def on_connected(self, member: int) -> None:
         """The last connection may have taken invalidations after the member had noticed its end."""
-        self.unsent.update(tracker.redirect for tracker in self.tracking.trackers.values()
-                           if self.peer_calls.member_of(tracker.redirect) == member)
+        self.unsent.update(client_id for client_id in self.tracking.redirecting
+                           if self.peer_calls.member_of(client_id) == member)
 
     def on_gone(self, member: int, args: list[bytes]) -> None:
         [client_id] = map(int, args)
@@ -54,8 +54,11 @@ class RedirectedTracking(PeerProtocol):
 
     def on_redirect(self, member: int, args: list[bytes]) -> int:
         [client_id] = map(int, args)
-        known = self.listeners.get(member, set()) | {client_id}
-        self.listeners[member] = known & self.node.clients.keys()
+        known = self.listeners.setdefault(member, set())
+        if client_id in self.node.clients:
+            known.add(client_id)
+        if len(known) > 2 * len(self.node.clients):
+            self.listeners[member] = known & self.node.clients.keys()
         return int(client_id in self.node.clients)
 
     def on_invalidate(self, member: int, args: list[bytes]) -> None:

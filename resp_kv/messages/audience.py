@@ -7,14 +7,18 @@ Each node tells the others how many of its clients listen to a name, whenever th
 from collections import defaultdict
 from functools import lru_cache
 
-from resp_kv.pattern import matches
+from resp_kv.messages.prefixes import Patterns
+from resp_kv.shrinking import shrink
 
 
 class Audience:
     """`members`: {member: {kind: {name: how many}}}, kinds as channels.py has them. `totals`: {kind: {name:
-    how many}} of all members together. `holders` has in the same way the members that listen, as bits."""
+    how many}} of all members together. `holders` has in the same way the members that listen, as bits.
+    The names of `pattern_kind` are patterns."""
 
-    def __init__(self):
+    def __init__(self, pattern_kind=None):
+        self.pattern_kind = pattern_kind
+        self.patterns = Patterns()
         self.members, self.totals = {}, defaultdict(dict)
         self.holders = defaultdict(dict)
         self.last_fitting = None         # a PUBLISH asks twice: for its receivers, and for its reply
@@ -29,14 +33,22 @@ class Audience:
         for kind, name, count, began_ms in counts:
             totals, holders, before = self.totals[kind], self.holders[kind], known[kind].pop(name, 0)
             if total := totals.get(name, 0) + count - before:
+                if kind == self.pattern_kind:
+                    self.patterns.add(name)
                 totals[name] = total
                 holders[name] = holders.get(name, 0) | bit if count else holders[name] & ~bit
             elif before:
                 del totals[name], holders[name]
+                shrink(totals)
+                shrink(holders)
+                if kind == self.pattern_kind:
+                    self.patterns.remove(name)
             if count:
                 known[kind][name] = count
                 if not before:
                     new[kind, name] = began_ms
+            else:
+                shrink(known[kind])
         return new
 
     def forget(self, member):
@@ -63,10 +75,9 @@ class Audience:
         """Return how many listen to the patterns that a channel fits, and their members as bits."""
         if self.last_fitting is None or self.last_fitting[0] != (kind, channel):
             count = members = 0
-            for name, holders in self.holders[kind].items():
-                if matches(name, channel):
-                    count += self.totals[kind][name]
-                    members |= holders
+            for name in self.patterns.of(channel):
+                count += self.totals[kind][name]
+                members |= self.holders[kind][name]
             self.last_fitting = (kind, channel), (count, members)
         return self.last_fitting[1]
 

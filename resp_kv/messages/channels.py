@@ -19,6 +19,8 @@ from typing import NamedTuple
 
 from resp_kv.messages.audience import Audience
 from resp_kv.messages.delivery import deliver, tell_all
+from resp_kv.messages.prefixes import Patterns
+from resp_kv.shrinking import shrink
 
 PLAIN, PATTERN, SHARD = "plain", "pattern", "shard"
 
@@ -78,21 +80,20 @@ class Subscriptions:
 
 
 class Channels:
-    """`listeners[kind]` is {name: {client: None}}; `fits` has the matcher of each pattern."""
+    """`listeners[kind]` is {name: {client: None}}."""
 
     def __init__(self):
         self.listeners = {PLAIN: {}, PATTERN: {}, SHARD: {}}
-        self.fits = {}
+        self.patterns = Patterns()
         self.held = None                 # None: messages leave at once
         self.position = lambda: 0        # of the command that is running, while they are held
         self.notice = lambda: None       # somebody listens to something
         self.counted = lambda kind, name: None       # another number of clients listens to it now
         self.shard_is_shared = lambda name: None     # clients here and at another node listen to it
-        self.elsewhere = Audience()
+        self.elsewhere = Audience(PATTERN)
         self.absent = frozenset()        # members that are down
 
-    def subscribe(self, client, kind, name, fits=None):
-        """`fits(channel)` says whether a pattern matches."""
+    def subscribe(self, client, kind, name):
         if client.subscriptions is None:
             client.subscriptions = Subscriptions()
         if not client.subscriptions:
@@ -100,7 +101,7 @@ class Channels:
         client.subscriptions.names[kind][name] = None
         self.listeners[kind].setdefault(name, {})[client] = None
         if kind == PATTERN:
-            self.fits[name] = fits
+            self.patterns.add(name)
         self.notice()
         self.counted(kind, name)
 
@@ -108,12 +109,16 @@ class Channels:
         if client.subscriptions is None or name not in client.subscriptions.names[kind]:
             return
         del client.subscriptions.names[kind][name]
+        shrink(client.subscriptions.names[kind])
         listeners = self.listeners[kind][name]
         del listeners[client]
-        if not listeners:
+        if listeners:
+            shrink(listeners)
+        else:
             del self.listeners[kind][name]
+            shrink(self.listeners[kind])
             if kind == PATTERN:
-                del self.fits[name]
+                self.patterns.remove(name)
         self.counted(kind, name)
 
     def end_shard_subscription(self, client, name):
@@ -134,7 +139,7 @@ class Channels:
         if self.held is not None:
             self.hold(PLAIN_KIND, channel, message)
             return self.count(channel)
-        return deliver(self.listeners[PLAIN], self.listeners[PATTERN], self.fits, channel, message)
+        return deliver(self.listeners[PLAIN], self.listeners[PATTERN], self.patterns, channel, message)
 
     def hold(self, kind, channel, message, slot=0):
         """Keep a message for the listeners of all nodes until its job is committed."""
@@ -144,7 +149,7 @@ class Channels:
         """Tell those listeners for which `hears(client, kind, name of the subscription)` holds."""
         subscribed = [(PLAIN, channel, (b"message", channel, message))] + [
             (PATTERN, pattern, (b"pmessage", pattern, channel, message))
-            for pattern, fits in self.fits.items() if fits(channel)]
+            for pattern in self.patterns.of(channel)]
         for kind, name, parts in subscribed:
             tell_all([client for client in self.listeners[kind].get(name, ())
                       if hears(client, kind, name)], parts)
@@ -168,12 +173,11 @@ class Channels:
     def count(self, channel):
         """How many `publish` would tell."""
         return self.count_here(PLAIN, channel) + sum(
-            [len(self.listeners[PATTERN][pattern]) for pattern, fits in self.fits.items() if fits(channel)])
+            [len(self.listeners[PATTERN][pattern]) for pattern in self.patterns.of(channel)])
 
     def is_heard_here(self, kind, channel):
         """Whether a message to a plain or shard channel would reach a client of this node."""
-        return channel in self.listeners[kind] or (
-            kind == PLAIN and any(fits(channel) for fits in self.fits.values()))
+        return channel in self.listeners[kind] or (kind == PLAIN and bool(self.patterns.of(channel)))
 
     def publish_to_shard(self, channel, message):
         listeners = self.listeners[SHARD].get(channel)

@@ -6,14 +6,14 @@ A message is encoded once for each version of the protocol, whatever the number 
 from resp_kv.resp.writer cimport ReplyBuffer
 
 
-def deliver(dict by_channel, dict by_pattern, dict fits, bytes channel, bytes message):
+def deliver(dict by_channel, dict by_pattern, patterns, bytes channel, bytes message):
     """Tell the listeners of a plain channel and of the patterns that it fits. Return how many they are."""
     cdef Py_ssize_t told = 0
     cdef dict listeners = by_channel.get(channel)
     if listeners is not None:
         told += tell_all(listeners, (b"message", channel, message))
-    for pattern, matches in fits.items():
-        if matches(channel):
+    if by_pattern:
+        for pattern in patterns.of(channel):
             told += tell_all(by_pattern[pattern], (b"pmessage", pattern, channel, message))
     return told
 

@@ -18,14 +18,15 @@ DIGITS_MAX = 9                         # of the number of a database
 cdef class Departures:
     """`observers` are those of the `node`."""
 
-    cdef object node, observers, monitors, tracking
+    cdef object node, observers, monitors, tracking, scripts
     cdef dict trackers, readers, unshown       # theirs, which are never replaced
     cdef readonly dict registered              # Tracker -> a whole database that it may read at once
 
     def __init__(self, node, observers):
         self.node, self.observers = node, observers
         self.monitors, self.tracking = observers.monitors, observers.tracking
-        self.trackers, self.readers = self.tracking.trackers, self.tracking.readers
+        self.trackers, self.readers = self.tracking.trackers, self.tracking.table.readers
+        self.scripts = self.tracking.scripts
         self.unshown = self.monitors.unshown
         self.registered = {}
 
@@ -58,7 +59,7 @@ cdef class Departures:
         if client.tracked:
             may_name_level = row.demand is not None and not row.is_write
             if may_name_level or reads_weakly(client):
-                self.trackers[client].reads_weakly = True
+                self.tracking.note_weak_reader(client)
             self.remember_reads(client, commands)
             caching = self.observers.caching
             if caching.voted_from_ms > caching.clock.now_ms:
@@ -75,33 +76,31 @@ cdef class Departures:
     cpdef remember_reads(self, client, commands):
         """A tracking client is about to send [(row, args), ...] to their replicas. It may try again."""
         tracker = self.trackers[client]
-        cdef dict reading = tracker.reading, readers = self.readers
+        cdef dict reading = tracker.reading
         cdef bint is_first = not client.replies.count
         if is_first or len(reading) > IN_FLIGHT_KEYS_MAX:
             reading.clear()
-        if is_first:
-            tracker.missed = None
+        if is_first and client in self.scripts.began:
+            self.scripts.end(client)
         for row, args in commands:
             if row.name in SCRIPTS:
                 reading.clear()
-                if tracker.remembers and tracker.missed is None:
-                    tracker.missed = set()
+                if tracker.remembers and client not in self.scripts.began:
+                    self.scripts.begin(client)
                     tracker.foreseen = tracker.selected
             elif row.is_write:
                 for key in row.keys_of(args):
                     reading.pop(key, None)
             elif tracker.remembers and "readonly" in row.flags:
                 keys = row.keys_of(args)
+                reader = self.readers.get(client)
                 has_news = False
                 for key in keys:
-                    is_new = client.id not in readers.get(key, ())
+                    is_new = reader is None or key not in reader.keys
                     reading.setdefault(key, is_new)
                     has_news |= is_new
                 if has_news:
                     self.tracking.read(client, keys)
-
-    def has_weak_readers(self):
-        return any([tracker.reads_weakly for tracker in self.trackers.values()])
 
     def sent(self, client, list shown, bint has_left):
         """A command that has not left is shown when it runs here, or when it is tried again."""

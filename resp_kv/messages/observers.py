@@ -45,7 +45,7 @@ class Observers:
         self.monitors = Monitors(node)
         self.monitored_elsewhere = set()           # members
         self.away_for_expiry = set()               # members that wanted `expired` when they were last heard
-        self.tracking = Tracking(node.clients)
+        self.tracking = Tracking(node.clients, lambda *timer: node.host.call_later(*timer))
         self.field_events = None         # set by the handler that runs: see events_of
         self.expiry = node.keyspaces[0].shared.store.expiry        # shell/expiry/tracker.pyx
         self.expiry.start(node.keyspaces[0].shared)
@@ -145,14 +145,14 @@ class Observers:
         if tracker is None:
             self.tracking.leave(client)
         else:
-            self.tracking.trackers[client] = tracker
+            self.tracking.join(client, tracker)
         client.tracked = tracker is not None
         client.listen()
         self.update()
         if self.caching is not None:
             self.caching.on_listeners_changed()
-            if tracker is not None:
-                tracker.reads_weakly |= reads_weakly(client)
+            if tracker is not None and reads_weakly(client):
+                self.tracking.note_weak_reader(client)
 
     # -- one command --------------------------------------------------------------------------
 
@@ -371,7 +371,7 @@ class Observers:
 
     def end_batch(self):
         """What is told of a whole batch of commands at once."""
-        if self.tracking.changes:
+        if self.tracking.broadcasts.changes:
             self.tracking.end_batch()
         if self.node.peer_calls is not None:
             self.node.peer_calls.send_barrier()

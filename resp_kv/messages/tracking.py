@@ -11,14 +11,18 @@ meanwhile stands behind its reply, and the key stays remembered. What a script r
 it is compared with the keys that have changed meanwhile. member/caching.py tells a node of changes.
 """
 
-from collections import defaultdict
 from contextlib import contextmanager
 
-from cluster.placement.keys import slot_of
+from resp_kv.messages.tracked.broadcasts import Broadcasts, names
+from resp_kv.messages.tracked.readers import ReaderTable
+from resp_kv.messages.tracked.scripts import ScriptsInFlight
+from resp_kv.shrinking import shrink
 
-GONE_MAX = 100                 # readers of one key that may have left, beside as many as there are clients
-IN_FLIGHT_KEYS_MAX = 10_000    # of `Tracker.reading` and `Tracker.missed`
+IN_FLIGHT_KEYS_MAX = 10_000    # of `Tracker.reading`
+LIMIT_DIVISOR = 10             # of the node's memory limit, for the table
 CHANNEL = b"__redis__:invalidate"
+PUSH = b">2\r\n$10\r\ninvalidate\r\n"
+ONE_KEY = PUSH + b"*1\r\n$%d\r\n%b\r\n"
 
 
 class Tracker:
@@ -27,21 +31,19 @@ class Tracker:
 
     reads_weakly    it has read below a majority
     reading         {key: whether it had no copy before} of its reads in flight, unless it writes the key next
-    missed          keys that others have changed while a script of it is in flight; None if none is
     partitions      that it has read, as bits; `whole_partitions` are those where it read a whole database
     selected        partitions that its scripts have read after a SELECT; `foreseen` are those of them that
                     were registered before its scripts in flight left
     """
 
     __slots__ = ("redirect", "broadcast", "opt_in", "opt_out", "no_loop", "prefixes", "caching", "broken",
-                 "reads_weakly", "reading", "missed", "partitions", "whole_partitions", "selected",
-                 "foreseen")
+                 "reads_weakly", "reading", "partitions", "whole_partitions", "selected", "foreseen")
 
     def __init__(self, redirect=0, broadcast=False, opt_in=False, opt_out=False, no_loop=False, prefixes=()):
         self.redirect, self.broadcast, self.no_loop = redirect, broadcast, no_loop
         self.opt_in, self.opt_out, self.prefixes = opt_in, opt_out, tuple(prefixes)
         self.caching, self.broken = None, False
-        self.reads_weakly, self.reading, self.missed = False, {}, None
+        self.reads_weakly, self.reading = False, {}
         self.partitions = self.whole_partitions = 0
         self.selected = self.foreseen = 0
 
@@ -56,110 +58,119 @@ class Tracker:
 class Tracking:
     """`clients` is {id: client}, those that a redirection may lead to."""
 
-    def __init__(self, clients):
+    def __init__(self, clients, call_later):
         self.clients = clients
         self.forward = None              # on a cluster: PeerCalls.invalidate, for clients of other nodes
         self.keys_max = 0                # that are remembered; 0: any number
+        self.bytes_max = 0               # the same for their memory
         self.trackers = {}               # client -> Tracker
-        self.readers = {}                # key -> {id of a client: None}, the key that was read first in front
-        self.changes = {}                # client -> {prefix: {key: None}}, until the end of the batch
+        self.weak_readers = {}           # the same of those that read weakly
+        self.redirecting = {}            # id -> the same of those that redirect to it
         self.held = {}                   # client -> [push, ...], until the end of its command
-        self.keys_by_slot = None         # on a cluster: how many keys of `readers` each slot has, if any
+        self.table = ReaderTable(call_later)
+        self.broadcasts = Broadcasts()
+        self.scripts = ScriptsInFlight(self.held)
 
-    def count_slots(self):
-        """Call it before any client has read."""
-        self.keys_by_slot = defaultdict(int)
+    def join(self, client, tracker):
+        """A client begins to track, or goes on with a Tracker that has at least its earlier prefixes."""
+        if client in self.trackers:
+            self.end_redirection(client)
+        self.trackers[client] = tracker
+        self.broadcasts.add(client, tracker)
+        if tracker.redirect:
+            self.redirecting.setdefault(tracker.redirect, {})[client] = tracker
+        if tracker.reads_weakly:
+            self.note_weak_reader(client)
 
     def leave(self, client):
-        """It is not told any more. (What it has read is forgotten when it changes, or nobody is left.)"""
-        self.trackers.pop(client, None)
-        self.changes.pop(client, None)
-        if not self.trackers:
-            self.forget_all()
+        """It is not told any more."""
+        if client not in self.trackers:
+            return
+        self.end_redirection(client)
+        self.broadcasts.remove(client, self.trackers.pop(client))
+        shrink(self.trackers)
+        self.weak_readers.pop(client, None)
+        self.scripts.end(client)
+        if self.trackers:
+            self.table.leave(client)
+        else:
+            self.table.clear()
+
+    def end_redirection(self, client):
+        if id := self.trackers[client].redirect:
+            del self.redirecting[id][client]
+            if not self.redirecting[id]:
+                del self.redirecting[id]
+
+    def note_weak_reader(self, client):
+        tracker = self.weak_readers[client] = self.trackers[client]
+        tracker.reads_weakly = True
 
     def read(self, client, keys):
-        for key in keys:
-            readers = self.readers.get(key)
-            if readers is None:
-                self.readers[key] = {client.id: None}
-                if self.keys_by_slot is not None:
-                    self.keys_by_slot[slot_of(key)] += 1
-                continue
-            readers[client.id] = None
-            if len(readers) > GONE_MAX + 2 * len(self.clients):
-                self.readers[key] = {id: None for id in readers if id in self.clients}
-        if 0 < self.keys_max < len(self.readers):
-            self.keep_at_most(self.keys_max)
-
-    def forget(self, key):
-        del self.readers[key]
-        if self.keys_by_slot is not None:
-            slot = slot_of(key)
-            self.keys_by_slot[slot] -= 1
-            if not self.keys_by_slot[slot]:
-                del self.keys_by_slot[slot]
-
-    def forget_all(self):
-        self.readers.clear()
-        if self.keys_by_slot is not None:
-            self.keys_by_slot.clear()
+        """A transaction may have ended the tracking, or changed its mode, since it read them."""
+        tracker = self.trackers.get(client)
+        if tracker is not None and not tracker.broadcast:
+            table = self.table
+            table.add(client, keys)
+            if 0 < self.keys_max < len(table.keys) or 0 < self.bytes_max < table.bytes:
+                self.evict()
 
     def keep_at_most(self, keys_max):
         self.keys_max = keys_max
-        while 0 < keys_max < len(self.readers):
-            key = next(iter(self.readers))
-            for client, tracker in self.readers_of(key):
-                self.invalidate(client, tracker, [key])
-            self.forget(key)
+        self.evict()
+        shrink(self.table.keys)
 
-    def readers_of(self, key):
-        """Return [(client, Tracker), ...] of those who are to be told of a key that they have read."""
-        found = []
-        for id in self.readers.get(key, ()):
-            client = self.clients.get(id)
-            if (tracker := self.trackers.get(client)) is not None and not tracker.broadcast:
-                found.append((client, tracker))
-        return found
+    def fit(self, sizing):
+        """Long keys, and keys with many readers, keep to the share that an automatic `keys_max` assumes."""
+        is_automatic = "tracking-table-max-keys" in sizing.automatic
+        self.bytes_max = sizing.limit_bytes // LIMIT_DIVISOR if is_automatic else 0
+
+    def evict(self):
+        """Take the oldest keys for changed while the table is too large."""
+        evicted = self.table.take_oldest(self.keys_max, self.bytes_max)
+        for reader, keys in evicted.items():
+            shrink(reader.keys)
+            if (client := reader.client) is None:
+                continue
+            tracker = self.trackers[client]
+            if tracker.redirect or client.resp != 3 or client in self.held:
+                for key in keys:
+                    self.invalidate(client, tracker, [key])
+            else:
+                client.tell_behind(b"".join([ONE_KEY % (len(key), key) for key in keys]))
+            if client.queued:            # the reply of a blocked read comes after this
+                self.table.add(client, [key for key in keys if key in tracker.reading])
 
     def changed(self, key, by, weak_readers_only=False):
         """Somebody has changed a key. `by` is that client if it is one of this node, else None."""
-        if key in self.readers:
+        if key in self.table.keys:
             self.tell_readers(key, by, weak_readers_only)
-        for client, tracker in self.trackers.items():
-            if weak_readers_only and not tracker.reads_weakly:
-                continue
-            if tracker.missed is not None and client is not by:
-                self.note_missed(client, tracker, key)
-            if tracker.broadcast and not (tracker.no_loop and client is by):
-                for prefix in tracker.prefixes or (b"",):
-                    if key.startswith(prefix):
-                        self.changes.setdefault(client, {}).setdefault(prefix, {})[key] = None
-                        client.tell(b"")             # (it hears more at the end of the batch)
+        if self.scripts.began:
+            self.scripts.note(key, by, weak_readers_only)
+        if self.broadcasts.listeners:
+            self.broadcasts.note(key, by, weak_readers_only)
 
     def tell_readers(self, key, by, weak_readers_only):
-        remaining = {}
-        for client, tracker in self.readers_of(key):
-            is_spared = weak_readers_only and not tracker.reads_weakly
+        for reader in list(self.table.keys[key]):
+            client = reader.client
+            tracker = self.trackers.get(client)
+            if tracker is None or (weak_readers_only and not tracker.reads_weakly):
+                continue
             is_reading = key in tracker.reading and (client.replies.count > 0 or client.queued)
-            if is_spared or is_reading:
-                remaining[client.id] = None
+            if not is_reading:
+                self.table.remove(reader, key)
             if client is by and (tracker.no_loop or (is_reading and tracker.reading[key])):
                 continue                             # its only read of the key follows this write
-            if not is_spared:
-                self.invalidate(client, tracker, [key])
-        if remaining:
-            self.readers[key] = remaining
-        else:
-            self.forget(key)
+            self.invalidate(client, tracker, [key])
 
     def flushed(self, weak_readers_only=False):
         """All keys are gone."""
         if not weak_readers_only:
-            self.forget_all()
+            self.table.clear()
         for client, tracker in self.trackers.items():
             if tracker.reads_weakly or not weak_readers_only:
                 self.invalidate(client, tracker, None)
-                if tracker.reading and client.replies.count:
+                if tracker.reading and (client.replies.count or client.queued):
                     self.read(client, list(tracker.reading))
 
     # -- commands that run at another node ----------------------------------------------------
@@ -174,33 +185,24 @@ class Tracking:
             if pushes := self.held.pop(client):
                 client.tell_behind(b"".join(pushes))
 
-    def note_missed(self, client, tracker, key):
-        if not client.replies.count:
-            tracker.missed = None
-        elif len(tracker.missed) < IN_FLIGHT_KEYS_MAX:
-            tracker.missed.add(key)
-
     def script_has_read(self, client, keys):
-        tracker = self.trackers.get(client)
-        if tracker is None or tracker.missed is None:
+        if client not in self.scripts.began:
             return
+        tracker = self.trackers[client]
         self.read(client, keys)
         for key in keys:
-            if key in tracker.missed or len(tracker.missed) == IN_FLIGHT_KEYS_MAX:
+            if self.scripts.has_missed(client, key, tracker.reads_weakly):
                 self.invalidate(client, tracker, [key])
 
     def script_has_read_unknown_keys(self, client):
-        tracker = self.trackers.get(client)
-        if tracker is not None and tracker.missed is not None:
-            self.invalidate(client, tracker, None)
+        if client in self.scripts.began:
+            self.invalidate(client, self.trackers[client], None)
 
     # -- telling ------------------------------------------------------------------------------
 
     def end_batch(self):
-        changes, self.changes = self.changes, {}
-        for client, by_prefix in changes.items():
-            for keys in by_prefix.values():
-                self.invalidate(client, self.trackers[client], keys)
+        for client, tracker, keys in self.broadcasts.take():
+            self.invalidate(client, tracker, keys)
 
     def invalidate(self, client, tracker, keys):
         """`keys` None: all of them."""
@@ -227,9 +229,8 @@ class Tracking:
 
     def redirect_gone(self, id):
         """Another node no longer has the client with that id."""
-        for client, tracker in self.trackers.items():
-            if tracker.redirect == id:
-                report_broken(client, tracker)
+        for client, tracker in self.redirecting.get(id, {}).items():
+            report_broken(client, tracker)
 
 
 def report_broken(client, tracker):
@@ -239,8 +240,4 @@ def report_broken(client, tracker):
 
 
 def push(keys):
-    return b">2\r\n$10\r\ninvalidate\r\n" + (b"_\r\n" if keys is None else names(keys))
-
-
-def names(keys):
-    return b"*%d\r\n" % len(keys) + b"".join([b"$%d\r\n%b\r\n" % (len(key), key) for key in keys])
+    return PUSH + (b"_\r\n" if keys is None else names(keys))

@@ -42,8 +42,7 @@ def trackinginfo(client, args):
 def described(tracker):
     if tracker is None:
         return {"flags": SetOf(["off"]), "redirect": -1, "prefixes": []}
-    prefixes = list(tracker.prefixes) or [b""] * tracker.broadcast
-    return {"flags": flags_of(tracker), "redirect": tracker.redirect, "prefixes": prefixes}
+    return {"flags": flags_of(tracker), "redirect": tracker.redirect, "prefixes": list(tracker.prefixes)}
 
 
 def flags_of(tracker):
@@ -113,8 +112,10 @@ def tracking(client, args):
 def continued(tracker, before):
     """Return a new Tracker with what it takes over from the one before, if any. Raises CommandError."""
     check(tracker, before)
+    if tracker.broadcast and not tracker.prefixes:
+        tracker.prefixes = (b"",)
     if before is not None:
-        tracker.prefixes = (*before.prefixes, *tracker.prefixes)
+        tracker.prefixes = tuple(dict.fromkeys((*before.prefixes, *tracker.prefixes)))
         tracker.reads_weakly = before.reads_weakly
         tracker.partitions = before.partitions
         tracker.whole_partitions = before.whole_partitions
@@ -153,9 +154,23 @@ def check(tracker, before):
         raise CommandError("ERR You can't specify both OPTIN mode and OPTOUT mode")
     if before is not None and ((tracker.opt_in and before.opt_out) or (tracker.opt_out and before.opt_in)):
         raise CommandError(OTHER_MODE.format("OPTIN/OPTOUT", ""))
+    existing = before.prefixes if before is not None else ()
+    suspects = overlapping([*existing, *tracker.prefixes])
     for number, prefix in enumerate(tracker.prefixes):
-        check_overlap(prefix, before.prefixes if before is not None else (), "an existing")
-        check_overlap(prefix, tracker.prefixes[number + 1:], "another provided")
+        if prefix in suspects:
+            check_overlap(prefix, existing, "an existing")
+            check_overlap(prefix, tracker.prefixes[number + 1:], "another provided")
+
+
+def overlapping(prefixes):
+    """Return those that begin with another one, or with which another one begins."""
+    found, shortest = set(), None
+    for prefix in sorted(prefixes):
+        if shortest is not None and prefix.startswith(shortest):
+            found.update((shortest, prefix))
+        else:
+            shortest = prefix
+    return found
 
 
 def check_overlap(prefix, others, which):

@@ -27,7 +27,7 @@ LEAVING = {PLAIN: b"unsubscribe", PATTERN: b"punsubscribe", SHARD: b"sunsubscrib
 def subscribed(client, kind, names):
     channels, replies = client.node.channels, []
     for name in names:
-        channels.subscribe(client, kind, name, partial(matches, name) if kind == PATTERN else None)
+        channels.subscribe(client, kind, name)
         replies.append(Push([WORDS[kind], name, client.subscriptions.count(kind)]))
     client.listen()
     confirm_when_propagated(client)

@@ -91,7 +91,7 @@ def memory(node):
     total = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     buffers = sum(client.query_buffer_capacity + client.output_capacity for client in node.clients.values())
     startup = min(used, node.host.startup_rss_bytes)
-    dataset = max(0, used - startup - buffers)
+    dataset = max(0, used - startup - buffers - node.observers.tracking.table.bytes)
     maxmemory, sizing = node.config.get("maxmemory"), node.config.sizing
     return [
         ("used_memory", used), ("used_memory_human", human(used)),
@@ -185,11 +185,11 @@ def messages(node):
 
 
 def tracking(node):
-    table = node.observers.tracking
+    table = node.observers.tracking.table
     return [
-        ("tracking_total_keys", len(table.readers)),
-        ("tracking_total_items", sum(map(len, table.readers.values()))),
-        ("tracking_total_prefixes", sum(len(one.prefixes) for one in table.trackers.values())),
+        ("tracking_total_keys", len(table.keys)),
+        ("tracking_total_items", table.items),
+        ("tracking_total_prefixes", len(node.observers.tracking.broadcasts.prefixes)),
     ]
 
 

@@ -24,6 +24,7 @@ from resp_kv.member.interest.bodies import decoded_counts, encoded_counts
 from resp_kv.member.interest.outbox import MESSAGE_BYTES_MAX, Outbox
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
 from resp_kv.messages.channels import COUNT_KIND, INTEREST_KIND, SHARD, Topic
+from resp_kv.shrinking import shrink
 
 ASK, FIRST, MORE, LAST, ALL = b"ask", b"first", b"more", b"last", b"all"
 COUNTS_AT_ONCE, FRAME_BYTES = 1000, 1 << 20
@@ -70,6 +71,7 @@ class SharedCounts(PeerProtocol):
             self.began_ms.setdefault(topic, self.local.coordinator.clock.now_ms)
         else:
             self.began_ms.pop(topic, None)
+            shrink(self.began_ms)
         self.changed[topic] = None
         self.changes += 1
         if self.changes <= CHANGES_AT_ONCE:

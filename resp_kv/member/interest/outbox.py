@@ -33,7 +33,7 @@ from resp_kv.member.interest.lateness import Lateness
 from resp_kv.member.interest.sending import Outgoing, Sender
 from resp_kv.member.protocol import PeerProtocol
 from resp_kv.messages.channels import EXPIRED_KIND, PATTERN, PLAIN, Topic
-from resp_kv.pattern import matches
+from resp_kv.messages.prefixes import Patterns
 
 MESSAGE_BYTES_MAX = 32 << 20       # half of what a frame may have
 KEPT_MS = 10_000
@@ -124,11 +124,11 @@ class Outbox(Sender, PeerProtocol):
 
     def missed_by(self, member: int, starts: dict[Topic, tuple[int, int]]) -> list[Outgoing]:
         def is_owed(message: Outgoing, topic: Topic) -> bool:
-            fitting = [one for one in patterns if topic[0] == PLAIN and matches(one[1], topic[1])]
+            fitting = [(PATTERN, name) for name in patterns.of(topic[1]) if topic[0] == PLAIN]
             return any(message.at_ms > starts[one][0] and message.number > starts[one][1]
                        for one in (topic, *fitting) if one in starts)
 
-        patterns = [topic for topic in starts if topic[0] == PATTERN]
+        patterns = Patterns([name for kind, name in starts if kind == PATTERN])
         first_ms = min(starts.values())[0]
         missed = []
         passed: set[Topic] = set()         # another subscription there has had a later message

@@ -26,6 +26,8 @@ from resp_kv.member.interest.registry import decoded, encoded
 from resp_kv.member.interest.scopes import Commands, Scope, Scopes, numbers_in
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
 from resp_kv.messages.channels import CACHED_KIND, REGISTER_KIND, REGISTERED_KIND
+from resp_kv.messages.prefixes import Prefixes
+from resp_kv.shrinking import shrink
 
 REVIEW_MS = 5000                   # a registration ends when nobody has needed it for one or two of these
 PREFIXES_MAX = 1000                # in a frame; a node with more asks for all keys
@@ -55,7 +57,8 @@ class Registrations(PeerProtocol):
         self.entries: dict[Scope, Registration] = {}
         self.unconfirmed: dict[Scope, Registration] = {}           # those that some member has yet to confirm
         self.partitions = 0                                        # the keys of `entries`, by their type
-        self.prefixes: tuple[bytes, ...] = ()
+        self.prefixes = Prefixes()
+        self.closed_count = 0                          # of the entries that are not open yet
         self.used = 0                                  # partitions, since the last review
         self.serial: int = self.node.now_ms << 16      # of the next frames; answers to the last run may come
         self.untold: set[int] = set()                  # members
@@ -76,7 +79,7 @@ class Registrations(PeerProtocol):
     def covers(self, stored: bytes) -> bool:
         """Return whether clients of this node may have to hear of a change of this key."""
         return not self.is_selective or self.roster.plan_for(stored).partition in self.entries or (
-            stored.startswith(self.prefixes, PREFIX_BYTES))
+            bool(self.prefixes.of(stored, PREFIX_BYTES)))
 
     def covers_all(self, changes: list[Any]) -> bool:
         """Return whether their partitions alone show that of all these changes."""
@@ -85,8 +88,7 @@ class Registrations(PeerProtocol):
 
     def began_hlc(self, stored: bytes, member: int) -> int:
         """Return a member's clock at a moment when no client here tracked a key yet, or 0."""
-        scopes = [self.roster.plan_for(stored).partition,
-                  *[prefix for prefix in self.prefixes if stored.startswith(prefix, PREFIX_BYTES)]]
+        scopes = [self.roster.plan_for(stored).partition, *self.prefixes.of(stored, PREFIX_BYTES)]
         return min([self.entries[one].began_hlc.get(member, 0) for one in scopes if one in self.entries],
                    default=0)
 
@@ -96,7 +98,7 @@ class Registrations(PeerProtocol):
         """Register what a tracking client is about to read. If it has to wait for that, it will be woken."""
         tracker = self.tracking.trackers[client]
         if tracker.broadcast:
-            closed = self.require(self.scopes.of_broadcast(tracker)) if self.unconfirmed else []
+            closed = self.require(self.scopes.of_broadcast(tracker)) if self.closed_count else []
         else:
             closed = self.require_reads(tracker, commands) if tracker.remembers else []
         if closed and client not in closed[0].waiting:
@@ -125,7 +127,7 @@ class Registrations(PeerProtocol):
         """A script has read keys of another physical database, which its command did not show. They count as
         changed at once, unless an earlier script has read there, since later ones register that first."""
         tracker = self.tracking.trackers.get(client)
-        if tracker is None or tracker.missed is None:
+        if client not in self.tracking.scripts.began:
             return
         for key in keys:
             bit = 1 << self.roster.plan_for(stored_key(database, key[:KEY_BYTES_MAX])).partition
@@ -167,7 +169,8 @@ class Registrations(PeerProtocol):
         if isinstance(scope, int):
             self.partitions |= 1 << scope
         else:
-            self.prefixes += (scope,)
+            self.prefixes.add(scope)
+        self.closed_count += bool(awaited)
         if members:
             self.unconfirmed[scope] = registration
             self.untold.update(members)
@@ -198,7 +201,9 @@ class Registrations(PeerProtocol):
                 self.unconfirmed.pop(scope, None)
                 self.untold.update(self.members_for(scope))
         self.partitions = sum([1 << scope for scope in self.entries if isinstance(scope, int)])
-        self.prefixes = tuple([scope for scope in self.entries if isinstance(scope, bytes)])
+        self.prefixes = Prefixes([scope for scope in self.entries if isinstance(scope, bytes)])
+        shrink(self.entries)
+        shrink(self.unconfirmed)
 
     # -- other members ------------------------------------------------------------------------
 
@@ -263,6 +268,7 @@ class Registrations(PeerProtocol):
     def release(self, registration: Registration, member: int) -> None:
         registration.awaited.discard(member)
         if not registration.awaited:
+            self.closed_count -= 1
             registration.opened_ms = self.env.steady_ms()
             self.node.traffic.woken.extend(registration.waiting)
             registration.waiting.clear()

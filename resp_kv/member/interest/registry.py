@@ -21,6 +21,7 @@ from resp_kv.errors import ProtocolError
 from resp_kv.member.interest.partitions import partitions_changed
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
 from resp_kv.messages.channels import CACHED_KIND, REGISTER_KIND, REGISTERED_KIND
+from resp_kv.messages.prefixes import Prefixes
 from resp_kv.resp.encoding import decoded_commands, encoded_commands
 
 NUMBERS = 4                        # at the start of either frame
@@ -29,7 +30,7 @@ NUMBERS = 4                        # at the start of either frame
 class Wanted(NamedTuple):
     epoch: int
     partitions: int
-    prefixes: tuple[bytes, ...]
+    prefixes: Prefixes
 
 
 class Registry(PeerProtocol):
@@ -63,7 +64,7 @@ class Registry(PeerProtocol):
         plan = self.roster.plan_for(stored)
         chosen = [member for member in members
                   if (wanted := self.wanted.get(member)) is None or wanted.partitions >> plan.partition & 1
-                  or stored.startswith(wanted.prefixes, PREFIX_BYTES) or self.has_moved(plan, wanted)]
+                  or wanted.prefixes.of(stored, PREFIX_BYTES) or self.has_moved(plan, wanted)]
         if len(chosen) < len(members):
             self.withheld_ms[plan.partition] = self.env.steady_ms()
         return chosen
@@ -76,7 +77,7 @@ class Registry(PeerProtocol):
 
     def heard(self, member: int, _key: bytes, body: bytes) -> None:
         (serial, epoch, partitions, unconfirmed), prefixes = decoded(body)
-        self.wanted[member] = Wanted(epoch, ~0 if b"" in prefixes else partitions, tuple(prefixes))
+        self.wanted[member] = Wanted(epoch, ~0 if b"" in prefixes else partitions, Prefixes(prefixes))
         now_ms = self.env.steady_ms()
         is_listening = self.relay.listening.get(member, 0) & CACHED_KIND
         withheld_ms = max(latest(self.withheld_ms, unconfirmed),

@@ -21,10 +21,10 @@ class Scopes:
         self.node = node
         self.roster = roster
         self.tracking = node.observers.tracking
-        self.tracking.count_slots()
+        self.tracking.table.count_slots()
 
     def of_broadcast(self, tracker: Any) -> list[Scope]:
-        return [prefix[:PREFIX_BYTES_MAX] for prefix in tracker.prefixes or (b"",)]
+        return [prefix[:PREFIX_BYTES_MAX] for prefix in tracker.prefixes]
 
     def commands_ahead(self, client: Any) -> Commands:
         """Return the next commands that a waiting client has sent."""
@@ -40,7 +40,8 @@ class Scopes:
         """Return the scopes of which a client may have a copy, or be about to get one. Keys are remembered
         by their names alone, so any of them may be from a whole database."""
         count = len(self.roster.plans)
-        remembered = sum([1 << one for one in {slot * count // SLOTS for slot in self.tracking.keys_by_slot}])
+        slots = self.tracking.table.keys_by_slot
+        remembered = sum([1 << one for one in {slot * count // SLOTS for slot in slots}])
         prefixes: set[Scope] = set()
         partitions = 0
         for client, tracker in self.tracking.trackers.items():

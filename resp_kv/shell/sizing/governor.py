@@ -132,6 +132,7 @@ class Governor:
             for apply, cap in BUFFERS:
                 apply(cap.under(sizing.limit_bytes))
             write_limit.fit(sizing.ceiling_bytes)
+            self.node.observers.tracking.fit(sizing)
             if self.node.shelf is not None:
                 self.node.shelf.fit(sizing.limit_bytes)
         if not sizing.limit_bytes:

@@ -10,7 +10,7 @@ delivered in that form.
 Whoever reads connections calls `hold` for each frame of a link that is in `queues`, and `link_ended`.
 """
 
-from collections import deque
+from collections import OrderedDict, deque
 from collections.abc import Callable, Hashable, Sized
 from dataclasses import dataclass
 from itertools import islice
@@ -47,7 +47,7 @@ class Queue:
     def __init__(self, member: int, now_ms: int) -> None:
         self.member = member
         self.items: deque[Sized | Placeholder] = deque()
-        self.missing: dict[Name, Placeholder] = {}
+        self.missing: OrderedDict[Name, Placeholder] = OrderedDict()
         self.size = 0
         self.progress_ms = now_ms
         self.ask_ms = 0                    # the sender is not asked again before
@@ -197,7 +197,7 @@ class Receiver:
         return False
 
     def report(self, link: Hashable, overdue: list[int]) -> None:
-        missing = self.queues[link].missing if link in self.queues else {}
+        missing = self.queues[link].missing if link in self.queues else ()
         awaited = next((number for _, _, number in missing), 0)
         arrived = self.unreported.pop(link, [])
         if awaited or arrived:

@@ -127,6 +127,8 @@ class Observers:
     def leave(self, client):
         """A client is gone, or starts anew."""
         self.channels.leave(client)
+        if client in self.monitors.unshown and not client.replies.count:
+            self.monitors.show_postponed(client, [])
         if client in self.monitors.clients:
             del self.monitors.clients[client]
             self.update()

@@ -138,7 +138,7 @@ class Tracking:
                     self.invalidate(client, tracker, [key])
             else:
                 client.tell_behind(b"".join([ONE_KEY % (len(key), key) for key in keys]))
-            if client.queued:            # the reply of a blocked read comes after this
+            if client.queued or client.transaction is not None:        # its reply may come after this
                 self.table.add(client, [key for key in keys if key in tracker.reading])
 
     def changed(self, key, by, weak_readers_only=False):

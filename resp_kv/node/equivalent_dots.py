@@ -7,6 +7,7 @@ All this is in memory only, and bounded. Dots that are not known here count as d
 safe. A run that is never committed adds a dot that nobody will see.
 """
 
+from collections import OrderedDict
 from collections.abc import Hashable
 
 from resp_kv.node.watches import Place
@@ -18,7 +19,7 @@ class EquivalentDots:
     """`dots` has the last ones of each key, with only such writes between them."""
 
     def __init__(self) -> None:
-        self.dots: dict[Place, list[Hashable]] = {}        # the key that was noted last is at the end
+        self.dots: OrderedDict[Place, list[Hashable]] = OrderedDict()      # the last to be noted at the end
 
     def note(self, place: Place, before: Hashable, after: Hashable) -> None:
         """Note that a key with the dot `after` is what it was with the dot `before`."""
@@ -31,7 +32,7 @@ class EquivalentDots:
             dots.append(after)
         self.dots[place] = dots[-DOTS_MAX:]
         if len(self.dots) > KEYS_MAX:
-            del self.dots[next(iter(self.dots))]
+            self.dots.popitem(last=False)
 
     def are_equivalent(self, place: Place, one: Hashable, other: Hashable) -> bool:
         dots = self.dots.get(place, ())

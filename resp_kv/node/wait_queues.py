@@ -15,6 +15,8 @@ from heapq import heapify, heappop, heappush
 from itertools import count
 from typing import Any
 
+from resp_kv.shrinking import shrink
+
 CONSUMERS = "consumers"              # the kind of XREADGROUP; the others are the type that they wait for
 KINDS = {"bzpopmin": "zset", "bzpopmax": "zset", "bzmpop": "zset", "xread": "stream", "xreadgroup": CONSUMERS}
 LAST = 1 << 80                       # the rank of a demand without waiters
@@ -56,6 +58,7 @@ class Ranking:
     def limit_heap(self, heap: list[tuple[int, int, Any]]) -> None:
         if len(heap) > 2 * len(self.entries) + STALE_ENTRIES_MAX:
             self.heap = None
+            shrink(self.entries)
 
     def first(self) -> tuple[int, int, Any] | None:
         """Return (rank, serial number, item), or None if it is empty."""
@@ -125,6 +128,9 @@ class WaitQueues:
                 del self.places[place][turn]
                 if not self.places[place]:
                     del self.places[place]
+                else:
+                    shrink(self.places[place])
+        shrink(self.places)
 
     def serve(self, place: Any, type_of: Callable[[], str | None],
               attempt: Callable[[Any], Attempt]) -> str | None:

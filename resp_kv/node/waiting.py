@@ -12,6 +12,7 @@ On a cluster another object runs the command, at the leader of its keys or with 
 (routing/blocking/waiters.py). Only the client's time-out and its end are handled here.
 """
 
+from collections import OrderedDict
 from functools import partial
 
 from resp_kv.errors import CommandError
@@ -46,7 +47,7 @@ class Waiting:
         self.queues = self.wait_queues.places        # by (db, key)
         self.arrivals = self.timeouts = 0
         self.waiters = {}            # client -> Waiter
-        self.filled = {}             # (db, key): written since the queues were last looked at
+        self.filled = OrderedDict()  # (db, key): written since the queues were last looked at
         self.serving = False
         self.at_leader = None        # on a cluster: the clients of all nodes that wait at this one
 
@@ -194,8 +195,7 @@ class Waiting:
         self.serving = True
         try:
             while self.filled:
-                db, key = place = next(iter(self.filled))
-                del self.filled[place]
+                db, key = place = self.filled.popitem(last=False)[0]
                 keyspace = node.keyspaces[db]
                 self.wait_queues.serve(place, partial(keyspace.shared.on_the_spot, keyspace.type, key),
                                        partial(self.attempt, key))

@@ -19,8 +19,8 @@ FLOORS = {
         "rescue short_ranges staging batch disk record snapshot",
     ),
     "resp_kv": (
-        "advice errors pattern printable shadowing shrinking", "config", "resp", "documents messages scripting",
-        "users", "node rdb",
+        "advice errors pattern printable shadowing shrinking", "config", "resp",
+        "documents messages scripting", "users", "node rdb",
         "commands", "routing metrics sentinel", "dispatch member",
         "shell autoscale", "cli",
     ),

@@ -210,6 +210,7 @@ class SharedUsers(PeerProtocol):
         keys = [key for key in differing(own, wanted) if key in own or not key.startswith(RIGHTS)]
         if names := names_in(keys):
             log.warning("this node takes the users %s from the cluster, not from its files", listed(names))
+        self.levels.apply()
         self.apply(keys, is_late=True)
 
     def disconnect_deleted(self, keys: Iterable[str]) -> None:
@@ -233,7 +234,8 @@ class SharedUsers(PeerProtocol):
                 log.error("the user %s is switched off here, because one of its rules is unknown: %s",
                           listed([text]), error)
                 self.users.define(name, (), is_late=True)
-        self.levels.apply()
+        if level_keys(keys):           # it walks the entries of all users that there have ever been
+            self.levels.apply()
         if self.has_caught_up:
             self.node.missing_users.report()
 

@@ -10,7 +10,7 @@ from typing import Any
 from cluster.placement.keys import slot_of
 from resp_kv.shrinking import shrink
 
-KEY_BYTES, ITEM_BYTES = 200, 120   # estimates: of a key, and of each reader beside its copy of the name
+KEY_BYTES, ITEM_BYTES = 250, 120   # estimates: of a key, and of each reader beside its copy of the name
 SWEPT_AT_ONCE = 2000
 
 

@@ -34,6 +34,7 @@ An element is lost only if the disk of the node that popped it forgets HELD whil
 and the other nodes that know of the pop die before they have stored it.
 """
 
+from collections import OrderedDict
 from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum
@@ -94,7 +95,7 @@ class PendingPops:
     def __init__(self, router: Any, messenger: Messenger, own: OwnPops) -> None:
         self.router, self.node, self.own = router, router.node, own
         self.roster, self.env = messenger.roster, messenger.env
-        self.pops: dict[Ticket, PendingPop] = {}       # the oldest first
+        self.pops: OrderedDict[Ticket, PendingPop] = OrderedDict()       # the oldest first
         self.size = 0
         self.log = PopLog(self.env.store, self.env.clock)
         self.legacy_log = PopLog(self.env.store, self.env.clock, pop_frames.LOG_PREFIX)

@@ -16,6 +16,7 @@ it do this. The count begins again when a notification is in vain, at each notif
 are several keys, and when the live members change, so that a node which has lost its quorum says so.
 """
 
+from collections import OrderedDict
 from collections.abc import Hashable, Iterable
 from itertools import islice
 from typing import Any
@@ -36,7 +37,7 @@ class WaitGroup:
         self.blocked, self.signature, self.number = blocked, signature, number
         self.keys, self.turn, self.level = first.keys, first.turn, first.client.pipeline.write_level
         self.is_reader = first.command.name in READING
-        self.clients: dict[BlockedClient, None] = {}               # the longest waiting first
+        self.clients: OrderedDict[BlockedClient, None] = OrderedDict()     # the longest waiting first
         self.registered: dict[bytes, tuple[int, int]] = {}         # stored key -> (member, since_ms told)
         self.seen: Versions = {}         # the versions at which the keys had nothing
         self.notified: Versions = {}     # notifications that no client has been given yet

@@ -11,6 +11,7 @@ and the masters that it was told. That serves two purposes:
 """
 
 import json
+from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -49,7 +50,7 @@ class MapReaders:
     def __init__(self, node: Any, may_hold: Callable[[Any, frozenset[int]], bool]) -> None:
         self.node, self.may_hold = node, may_hold
         self.ids: set[int] = set()       # of the connections that have read the map themselves
-        self.origins: dict[bytes, dict[frozenset[int], ToldMap]] = {}      # both with the oldest first
+        self.origins: OrderedDict[bytes, dict[frozenset[int], ToldMap]] = OrderedDict()  # both oldest first
 
     def note(self, client: Any) -> None:
         """Note that a connection reads the map."""
@@ -76,7 +77,7 @@ class MapReaders:
         if len(maps) > MAPS_MAX:
             del maps[next(iter(maps))]
         if len(self.origins) > ORIGINS_MAX:
-            del self.origins[next(iter(self.origins))]
+            self.origins.popitem(last=False)
 
     def readings_of(self, origin: bytes) -> list[Reading]:
         now_ms = self.node.monotonic_ms

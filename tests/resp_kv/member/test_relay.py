@@ -96,7 +96,7 @@ def test_a_message_has_an_end(cluster, monkeypatch):
 def test_listeners_of_all_nodes_count(cluster):
     listeners = [cluster.listener(number) for number in (0, 1, 1)]
     cluster.listener(2, SHARD)
-    cluster.relays[2].channels.subscribe(Client(), PATTERN, b"n*", lambda channel: True)
+    cluster.relays[2].channels.subscribe(Client(), PATTERN, b"n*")
     found = [[relay.channels.count_elsewhere(kind, b"news") for relay in cluster.relays]
               for kind in (PLAIN, SHARD)]
     assert found == [[3, 2, 3], [1, 1, 0]]

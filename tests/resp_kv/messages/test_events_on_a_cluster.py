@@ -24,7 +24,7 @@ def heard(nodes):
     """[(listener's node, message), ...]; each node has one, to everything."""
     told = []
     for node in nodes:
-        node.rig.node.channels.subscribe(Listener(node.number, told), PATTERN, b"*", lambda channel: True)
+        node.rig.node.channels.subscribe(Listener(node.number, told), PATTERN, b"*")
     nodes.run()
     return told
 

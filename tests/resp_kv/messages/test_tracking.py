@@ -4,7 +4,6 @@ import shutil
 
 import pytest
 
-from resp_kv.messages import tracking
 from tests.e2e.two_servers import Link
 from tests.resp_kv.messages.test_conversations import port, rooms  # noqa: F401 (fixtures)
 
@@ -104,15 +103,14 @@ def test_what_is_remembered_has_an_end(rig):
 
 def test_nothing_is_kept_of_clients_that_are_gone(rig):
     staying = rig.new_client()
-    readers = rig.node.observers.tracking.readers
-    for client in [staying, *(rig.new_client() for _ in range(5 * tracking.GONE_MAX))]:
+    readers = rig.node.observers.tracking.table.keys
+    for client in [staying, *(rig.new_client() for _ in range(500))]:
         client.run("HELLO", 3)
         client.run("CLIENT", "TRACKING", "on")
         client.run("GET", "k")
-        assert client.connection not in readers[b"k"]
         if client is not staying:
             rig.node.leave(client.connection)
-    assert len(readers[b"k"]) <= tracking.GONE_MAX + 2 * len(rig.node.clients)
+    assert len(readers[b"k"]) == 1
     rig.run("SET", "k", "1")
     assert staying.connection.take_output() == b">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n"
 
@@ -129,7 +127,7 @@ def test_a_key_that_a_script_only_names_is_not_remembered(rig):
     rig.client.send("HELLO", "3")
     rig.run("CLIENT", "TRACKING", "on")
     rig.run("EVAL_RO", "return redis.call('get', KEYS[1])", "2", "read", "named")
-    assert list(rig.node.observers.tracking.readers) == [b"read"]
+    assert list(rig.node.observers.tracking.table.keys) == [b"read"]
 
 
 def test_a_broadcast_of_all_keys_has_the_empty_prefix(rig):
@@ -141,7 +139,7 @@ def test_nothing_is_remembered_for_nobody(rig):
     rig.run("CLIENT", "TRACKING", "on")
     rig.run("GET", "k")
     rig.run("CLIENT", "TRACKING", "off")
-    assert not rig.node.observers.tracking.readers
+    assert not rig.node.observers.tracking.table.keys
 
 
 @pytest.mark.parametrize("command", ["GET k", "DEL k", "EXPIRE k 5", "SET k 2 XX"])

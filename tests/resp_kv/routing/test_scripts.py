@@ -119,7 +119,7 @@ def kill_long_scripts(nodes):  # noqa: F811
     node = nodes[0].rig.node
 
     def meanwhile():
-        if node.scripts.known[node.scripts.running.name.encode()].text.endswith(b"endless"):
+        if node.scripts.find(node.scripts.running.name.encode()).text.endswith(b"endless"):
             node.scripts.kill("SCRIPT")
 
     node.host.serve_while_busy = meanwhile

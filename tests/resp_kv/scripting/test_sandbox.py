@@ -179,7 +179,7 @@ def test_only_keys_of_the_slots_that_it_is_given(rig):
 
 
 def test_the_script_that_was_not_used_for_long_goes_first(rig, monkeypatch):
-    monkeypatch.setattr("resp_kv.commands.scripts.scripts.SCRIPTS_MAX", 2)
+    monkeypatch.setattr("resp_kv.commands.scripts.cache.SCRIPTS_MAX", 2)
     first, second = [rig.run("SCRIPT", "LOAD", f"return {number}") for number in (1, 2)]
     assert rig.run("EVALSHA", first, 0) == 1
     rig.run("SCRIPT", "LOAD", "return 3")

@@ -6,6 +6,7 @@ from itertools import permutations
 
 import pytest
 
+from resp_kv.commands.scripts.cache import LOADED
 from resp_kv.commands.scripts.shelf import DELETED_MAX
 from resp_kv.errors import CommandError
 from tests.resp_kv.member.immediate import Immediate
@@ -62,7 +63,7 @@ def test_who_was_away_hears_of_it_later(three):
 
 
 def test_scripts_are_known_to_all_until_one_forgets_them(three):
-    three.shelves[0].share(b"return 1")
+    three.shelves[0].share(three.shelves[0].scripts.add(b"return 1", LOADED))
     assert [len(shelf.scripts) for shelf in three.shelves[1:]] == [1, 1]
     three.shelves[1].tell(b"x")
     assert [len(shelf.scripts) for shelf in three.shelves] == [0, 1, 0]
@@ -99,7 +100,7 @@ def test_a_library_of_another_node_can_be_called(rig):
     assert str(rig.run("FCALL", "f", 0)) == "ERR Function not found" and rig.run("FUNCTION", "LIST") == []
     rig.node.shelf.heard(b"s", b"return 7")
     assert rig.run("EVALSHA", "b1ac8ac1ad3ac8ac0ec4ef0b1ac8ac1ad3ac8ac0", 0) != 7
-    [sha] = rig.node.shelf.scripts
+    [sha] = [script.sha for script in rig.node.shelf.scripts.in_order()]
     assert rig.run("SCRIPT", "EXISTS", sha) == [1] and rig.run("EVALSHA", sha, 0) == 7
 
 

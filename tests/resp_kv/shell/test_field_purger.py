@@ -41,7 +41,7 @@ def listen(server):
 
     events = []
     server.node.config.set({"notify-keyspace-events": "KAn"})
-    server.node.channels.subscribe(Listener(), PATTERN, b"*", lambda channel: True)
+    server.node.channels.subscribe(Listener(), PATTERN, b"*")
     return events
 
 

@@ -91,7 +91,7 @@ def compare(server, link, port, seed, size, steps):
     link.ask(b"CONFIG", b"SET", b"notify-keyspace-events", b"Kghn")
     link.ask(b"SET", b"{k}text", b"1")
     server("SET {k}text 1")
-    server.node.channels.subscribe(Listener(), PATTERN, b"*", lambda channel: True)
+    server.node.channels.subscribe(Listener(), PATTERN, b"*")
     with contextlib.closing(Link(port)) as listener:
         listener.ask(b"PSUBSCRIBE", b"*")
         for step in range(steps):

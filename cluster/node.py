@@ -27,12 +27,14 @@ from cluster.commits.logs import CommitLogs
 from cluster.items.replica import IndexedReplica
 from cluster.leases.limit import LeaseLimit
 from cluster.members import membership
+from cluster.members.certain_time import CertainTime, Reading
 from cluster.members.detector import DOWN
 from cluster.members.founding import Settings
 from cluster.members.timekeeper import Timekeeper
 from cluster.mending.mender import Mender
 from cluster.placement.cluster_version import (
     CENTRE_RELAY,
+    EXPIRY_MARKERS,
     OLDEST,
     OMITTED_BODIES,
     ONE_LOG_ACROSS_CENTRES,
@@ -60,7 +62,7 @@ from cluster.topology.register import Register
 from cluster.topology.upgrade import Upgrade
 from cluster.topology.upkeep import Upkeep
 from cluster.versions.dating import start_of_run
-from cluster.versions.hlc import actor_of
+from cluster.versions.hlc import actor_of, wall_ms
 
 HINTS_MS = 1000                # between two looks for hints that can be handed over
 
@@ -100,6 +102,7 @@ class ClusterNode(membership.Events):
         self.env, self.events = env, events or membership.Events()
         self.is_sure, self.is_asking = document is not None, False
         self.timekeeper = Timekeeper(0, -1, env.clock.drift_ms_max)
+        self.certain_time = CertainTime(env.clock, wall_ms(env.store.greatest_hlc()))
         self.replica = IndexedReplica(env)
         self.coordinator = Coordinator(env, self.replica)
         self.coordinator.leases.limit = LeaseLimit(env, self.coordinator.leases, lease_limit)
@@ -245,6 +248,7 @@ class ClusterNode(membership.Events):
         if now_ms >= self.hints_ms:
             self.hints_ms = now_ms + HINTS_MS
             self.hints.retry()
+            self.certain_time.observe(now_ms)
 
     def clock_is_heard(self, member, clock_ms):
         """What the clock of another member shows. True: this node goes by another time from now on, or knows
@@ -259,6 +263,7 @@ class ClusterNode(membership.Events):
         """An operator says that the time is right, while most members are down."""
         self.timekeeper.trust()
         self.know_time()
+        self.certain_time.trust(self.env.monotonic_ms)
 
     def know_time(self):
         """Make timestamps and believe others' as soon as the time is agreed on."""
@@ -284,6 +289,11 @@ class ClusterNode(membership.Events):
         if self.is_alone and not self.replica.has_items:       # a head has to outlast them up to the line
             return self.env.clock.now_ms, self.env.clock.last + 1
         return self.repairer.garbage()
+
+    def marker_time(self) -> Reading:
+        """Return the time by which expired strings shrink to markers. Any thread may ask."""
+        is_allowed = self.told is not None and self.told.cluster_version >= EXPIRY_MARKERS
+        return self.certain_time.reading if is_allowed else Reading()
 
     # -- a broken invariant (Environment.halt) ------------------------------------------------
 

@@ -24,6 +24,7 @@ from libc.stdint cimport uint8_t, uint64_t
 from libc.stdlib cimport free
 from libc.string cimport memcpy
 
+from cluster.branches import reached
 from cluster.bus.wire import LONG_FRAME_BYTES_MAX
 from cluster.errors import StoreError
 from cluster.versions.fields import Malformed
@@ -129,6 +130,8 @@ cdef bint rebuild_value(Replica replica, dict bases, Span key, Input patch, char
             return False
     except StoreError:
         return False
+    if base.tombstone and base.deadline_ms:
+        reached("the base of a patch is a marker")
     return replica.store.apply_patch(Span(base.value, base.value_bytes),
                                      Span(<const char*>patch.at, patch.end - patch.at), out, size)
 

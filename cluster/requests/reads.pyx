@@ -31,6 +31,7 @@ from cluster.requests.known_values cimport offer_value, take_offered
 from cluster.requests.request cimport database_in
 from cluster.storage.replica cimport COLD, TAKEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
+from cluster.versions.marker cimport lacks_live_value
 from cluster.versions.purging cimport is_outlived
 from cluster.versions.row cimport newest_in
 from cluster.versions.sibling cimport annotated_later
@@ -391,7 +392,7 @@ cdef class Reads(Course):
                 request.equal = bit
             else:
                 request.stale |= bit
-        elif not found or same(request, row):
+        elif not found or same(request, row, self.clock.now_ms):
             request.equal |= bit
         elif row.actor & 1 or request.actor & 1:
             self.merge_version(request, bit, version_from(request.key, row))
@@ -419,15 +420,16 @@ cdef class Reads(Course):
             merged = theirs
         else:
             merged = mine if is_outlived(&given, kept.hlc, verified_hlc) else merge(mine, theirs)
-        if merged == mine:
-            if merged == theirs:
+        cdef bint is_theirs = has_all(theirs, merged, self.clock.now_ms)
+        if has_all(mine, merged, self.clock.now_ms):
+            if is_theirs:
                 request.equal |= bit
             else:
                 request.stale |= bit
             return
         request.stale |= request.equal
-        request.equal = bit if merged == theirs else 0
-        if merged != theirs:
+        request.equal = bit if is_theirs else 0
+        if not is_theirs:
             request.stale |= bit
         hlc, actor, deadline_ms, tombstone, value = to_record(merged)
         request.hlc, request.actor, request.deadline_ms = hlc, actor, deadline_ms
@@ -644,13 +646,19 @@ cdef inline int keep(Read request, const Row* row) except -1:
     return 0
 
 
-cdef inline bint same(Read request, const Row* row) except -1:
-    """Whether a replica has just what was kept. (Causal annotations are each replica's own.)"""
+cdef bint has_all(State state, State merged, uint64_t now_ms) except -1:
+    return state == merged and not lacks_live_value(state.siblings, merged.siblings, now_ms)
+
+
+cdef inline bint same(Read request, const Row* row, uint64_t now_ms) except -1:
+    """Whether a replica has just what was kept. (Causal annotations are each replica's own.) A marker is as
+    good as its value once that has expired."""
     if request.hlc != row.hlc or request.actor != row.actor:
         return False
     if row.actor & 1:
         return request.value == row.value[:row.value_bytes]
-    return request.annotation == row.annotation and request.deadline_ms == row.deadline_ms
+    return request.annotation == row.annotation and request.deadline_ms == row.deadline_ms and (
+        request.tombstone == row.tombstone or row.deadline_ms <= now_ms)
 
 
 cdef inline bint later(const Row* row, Read request) noexcept:
@@ -658,4 +666,6 @@ cdef inline bint later(const Row* row, Read request) noexcept:
         return row.hlc > request.hlc
     if row.actor != request.actor:
         return row.actor > request.actor
+    if row.annotation == request.annotation and row.deadline_ms == request.deadline_ms:
+        return not row.tombstone           # a value and its marker
     return annotated_later(row.annotation, row.deadline_ms, request.annotation, request.deadline_ms)

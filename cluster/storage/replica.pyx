@@ -56,6 +56,7 @@ from cluster.versions.parcels cimport unpack
 from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, newest_in
 from cluster.versions.head cimport is_head
 from cluster.versions.joining cimport without_late, without_replaced, without_ripe
+from cluster.versions.marker cimport lacks_live_value
 from cluster.versions.purging cimport credible, is_below, is_outlived
 from cluster.versions.sibling cimport Sibling, annotated_later
 from cluster.versions.state cimport (
@@ -204,7 +205,7 @@ cdef class Replica(ChangedKeys):
             return not knows(there, row)           # annotated since
         if there == NULL:
             return True
-        if there.actor & 1 and not self.absorbing:
+        if there.actor & 1 and not self.absorbing and not restores(row, there, self.clock.now_ms):
             # It may have been written after the purge, and would take the dead for a sibling.
             reached("a late version meets a causal one")
             return True
@@ -230,7 +231,8 @@ cdef class Replica(ChangedKeys):
             return STAGED
         if is_newest or is_there:
             if is_newest or annotated_later(
-                    row.annotation, row.deadline_ms, there.annotation, there.deadline_ms):
+                    row.annotation, row.deadline_ms, there.annotation, there.deadline_ms) or (
+                    restores(row, &there, self.clock.now_ms)):
                 self.store_row(key, key_bytes, row)
             if is_there or staged_hlc <= row.hlc:
                 return TAKEN
@@ -383,7 +385,7 @@ cdef class Replica(ChangedKeys):
         self.merges += 1
         self.beside = self.beside or is_beside(merged, incoming)
         self.is_old = self.is_old and not is_annotated_since(present, merged, self.settled_hlc)
-        if merged == present:
+        if merged == present and not lacks_live_value(present.siblings, merged.siblings, self.clock.now_ms):
             return TAKEN
         return self.store_state(key, key_bytes, merged)
 
@@ -589,6 +591,16 @@ cdef inline bint lacks(Replica replica, const char* key, uint32_t key_bytes) exc
     """Return whether a replica may have lost versions of a key."""
     return replica.refilling[slot_of(key) >> replica.slot_shift] or (
         replica.refilling[SLOTS] and replica.store.is_lost(key[:key_bytes]))
+
+
+cdef bint restores(const Row* row, const Row* there, uint64_t now_ms) except -1:
+    """Return whether a version is still alive, while only its marker is there."""
+    if row.hlc != there.hlc or row.actor != there.actor or not row.deadline_ms == there.deadline_ms > now_ms:
+        return False
+    if not row.actor & 1:
+        return there.tombstone and not row.tombstone and row.annotation == there.annotation
+    cdef State present = state_of(there), incoming = state_of(row)
+    return present == incoming and lacks_live_value(present.siblings, incoming.siblings, now_ms)
 
 
 cdef inline int database_of(const char* key) noexcept:

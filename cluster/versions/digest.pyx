@@ -13,6 +13,7 @@ from cluster.versions.fields cimport (
     Dot, Input, fold, take_byte, take_count, take_dot, take_number, text_digest)
 from cluster.versions.head cimport Head, head_digest, is_head
 from cluster.versions.joining cimport next_ripe_hlc, without_ripe
+from cluster.versions.marker cimport is_delete
 from cluster.versions.opened cimport Clock, Item, Opened, covers, lent, open_head, take_item
 from cluster.versions.sibling cimport Sibling, Unwrapped, take_sibling
 from cluster.versions.state cimport STATE_VERSION, State, digest, state_of
@@ -25,6 +26,7 @@ cdef int digest_row(const char* key, uint32_t key_bytes, const Row* row, uint64_
                     Digested* out) except -1 nogil:
     """Of a record as it is once everything is gone that the line lets go. Raises ValueError."""
     cdef uint64_t folded = text_digest(key, key_bytes)
+    cdef bint is_deleted = row.tombstone if row.actor & 1 else is_delete(row.tombstone, row.deadline_ms)
     out.next_hlc = NEVER
     if row.actor & 1:
         if not (digest_plain_head(row, line_hlc, out) if is_head(row) else digest_one_sibling(row, out)):
@@ -32,11 +34,11 @@ cdef int digest_row(const char* key, uint32_t key_bytes, const Row* row, uint64_
                 digest_causal(row, line_hlc, out)
     else:
         out.digest = fold(fold(row.hlc, row.actor), row.deadline_ms)
-        out.digest = fold(fold(out.digest, row.annotation), row.tombstone)
+        out.digest = fold(fold(out.digest, row.annotation), is_deleted)
         out.newest_hlc = max(row.hlc, row.annotation)
     out.digest = (fold(out.digest, folded) & ~<uint64_t>KEY_BITS) | (fold(folded, 0) & KEY_BITS)
     out.ripe_hlc = out.newest_hlc
-    if not row.tombstone:
+    if not is_deleted:
         # Ripe when the line's own time is at or past the deadline.
         out.ripe_hlc = NEVER
         if row.deadline_ms and row.deadline_ms >> 47 == 0:
@@ -84,7 +86,8 @@ cdef bint digest_one_sibling(const Row* row, Digested* out) except -1 nogil:
     if not has_own:
         folded = fold(fold(folded, sibling.hlc), sibling.actor)
     folded = fold(fold(fold(folded, 0), sibling.hlc), sibling.actor)
-    out.digest = fold(fold(fold(folded, sibling.deadline_ms), sibling.annotation), sibling.tombstone)
+    folded = fold(fold(folded, sibling.deadline_ms), sibling.annotation)
+    out.digest = fold(folded, is_delete(sibling.tombstone, sibling.deadline_ms))
     out.newest_hlc = max(sibling.hlc, sibling.annotation)
     return take_number(&source) == 0 and sibling.hlc == row.hlc and sibling.actor == row.actor
 

@@ -8,6 +8,7 @@ False for any other record, and `state.put` then has to do it. Both give the sam
 from cluster.versions.count cimport count_after
 from cluster.versions.fields cimport Dot, Input, put_dot, take_byte, take_count, take_dot, take_number
 from cluster.versions.lone cimport LONE, take_lone
+from cluster.versions.marker cimport is_delete
 from cluster.versions.sibling cimport (
     Sibling, Unwrapped, make_sibling, put_sibling, sibling_bytes, unwrap_blind)
 from cluster.versions.state cimport STATE_VERSION
@@ -81,9 +82,9 @@ cdef bytes count_of(const Unwrapped* old, Input count, Version version, uint64_t
     """Return what `state.count_on` does."""
     if old == NULL:
         return count_after(None, b"", 0, 0, version.value, version.actor, False)
-    if old.tombstone:
+    if is_delete(old.tombstone, old.deadline_ms):
         return count_after(None, b"", old.hlc, old.actor, version.value, version.actor, False)
-    if 0 < old.deadline_ms <= now_ms:
+    if old.tombstone or 0 < old.deadline_ms <= now_ms:
         return count_after(None, b"", old.deadline_ms << 16, 0, version.value, version.actor, False)
     return count_after(old.value[:old.value_bytes], text_of(count), old.hlc, old.actor, version.value,
                        version.actor, False)
@@ -96,7 +97,8 @@ cdef int encode(Version version, Sibling sibling, Input rest) except -1:
     cdef char* at = text
     at[0], at[1] = STATE_VERSION, 1
     memcpy(put_sibling(at + HEADER_BYTES, sibling), rest.at, rest.end - rest.at)
-    version.value, version.deadline_ms = text, 0 if sibling.tombstone else sibling.deadline_ms
+    version.tombstone = is_delete(sibling.tombstone, sibling.deadline_ms)
+    version.value, version.deadline_ms = text, 0 if version.tombstone else sibling.deadline_ms
     return 0
 
 

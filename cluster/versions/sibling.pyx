@@ -5,6 +5,9 @@
 
 **Numbers add up.** A sibling that INCR or its kin has written has a *count* (count.pyx). Where such siblings
 stand beside each other, each shows what all of them have added.
+
+TOMBSTONE with HAS_DEADLINE is a *marker* (marker.pxd). It is equal to the version that it stands for, and a
+merge of the two keeps the value.
 """
 
 cimport cython
@@ -13,6 +16,7 @@ from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport (
     Input, number_bytes, put_dot, put_text, put_u64, raise_malformed, take_byte, take_count, take_dot,
     take_u64, text_bytes)
+from cluster.versions.marker cimport is_marker
 from cpython.bytes cimport PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
 
@@ -40,6 +44,11 @@ cdef class Sibling:
     cpdef bint live(self, uint64_t now_ms) noexcept:
         return not self.tombstone and (self.deadline_ms == 0 or self.deadline_ms > now_ms)
 
+    @property
+    def is_marker(self):
+        """Whether this version of a string is a tombstone only because its expired value was left out."""
+        return is_marker(self)
+
     def __eq__(self, other):
         return equal(self, other) if isinstance(other, Sibling) else NotImplemented
 
@@ -64,16 +73,19 @@ cdef Sibling make_sibling(uint64_t hlc, uint64_t actor, bytes value, bint tombst
 
 cdef bint equal(Sibling one, Sibling other):
     return one is other or (
-        one.hlc == other.hlc and one.actor == other.actor and one.tombstone == other.tombstone
+        one.hlc == other.hlc and one.actor == other.actor and one.is_kept == other.is_kept
         and one.deadline_ms == other.deadline_ms and one.annotation == other.annotation
-        and one.value == other.value and one.count == other.count and one.is_kept == other.is_kept)
+        and one.count == other.count
+        and ((one.tombstone == other.tombstone and one.value == other.value)
+             or is_marker(one) or is_marker(other)))
 
 
 # -- of several --------------------------------------------------------------------------------------
 
 cdef Sibling later(Sibling one, Sibling other):
     """The same dot twice."""
-    if annotated_later(other.annotation, other.deadline_ms, one.annotation, one.deadline_ms):
+    if annotated_later(other.annotation, other.deadline_ms, one.annotation, one.deadline_ms) or (
+            is_marker(one) and one.annotation == other.annotation and one.deadline_ms == other.deadline_ms):
         one, other = other, one
     return as_kept(one) if other.is_kept and not one.is_kept else one
 

@@ -53,6 +53,7 @@ from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport (
     Dot, Input, below, fold, number_bytes, put_number, same, same_text, take_byte, take_count, take_dot)
 from cluster.versions.lone cimport take_lone
+from cluster.versions.marker cimport is_delete, is_marker
 from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR
 from cluster.versions.sibling cimport (
     SIBLING_BYTES_MIN, added_up, as_kept, dot_of, later, make_sibling, put_sibling, sibling_bytes,
@@ -250,7 +251,7 @@ cpdef bytes count_on(State state, bytes value, uint64_t actor, uint64_t now_ms):
         return count_after(None, b"", 0, 0, value, actor, False)
     if first.live(now_ms):
         return count_after(first.value, first.count, first.hlc, first.actor, value, actor, False)
-    if first.tombstone:
+    if first.tombstone and (state.head is not None or not is_marker(first)):
         return count_after(None, b"", first.hlc, first.actor, value, actor, False)
     # Both sides of a cut see it expire, whatever they have added to it.
     return count_after(None, b"", first.deadline_ms << 16, 0, value, actor, False)
@@ -260,7 +261,8 @@ def overruled(State state, uint64_t now_ms):
     """The siblings of which nothing is left in a value that is made from the one that plain GET shows."""
     cdef Sibling first = winner(state), sibling
     return [sibling for sibling in state.siblings[1:]
-            if sibling.tombstone or (sibling.live(now_ms) and not adds_up(first.count, sibling.count))]
+            if is_delete(sibling.tombstone, sibling.deadline_ms)
+            or (sibling.live(now_ms) and not adds_up(first.count, sibling.count))]
 
 
 cpdef State annotate(State state, uint64_t hlc, uint64_t actor, uint64_t deadline_ms,
@@ -330,7 +332,7 @@ cpdef uint64_t digest(State state) noexcept:
     for sibling in state.siblings:
         folded = fold(fold(folded, sibling.hlc), sibling.actor)
         folded = fold(fold(folded, sibling.deadline_ms), sibling.annotation)
-        folded = fold(folded, sibling.tombstone | sibling.is_kept << 1)
+        folded = fold(folded, is_delete(sibling.tombstone, sibling.deadline_ms) | sibling.is_kept << 1)
     return folded
 
 
@@ -596,7 +598,7 @@ cdef bytes record_of(State state, Row* out):
         return first.value
     out.deadline_ms, out.tombstone = 0, True
     for sibling in state.siblings:
-        if not sibling.tombstone:
+        if not is_delete(sibling.tombstone, sibling.deadline_ms):
             out.tombstone, endless = False, endless or sibling.deadline_ms == 0
             out.deadline_ms = 0 if endless else max(out.deadline_ms, sibling.deadline_ms)
     return encode(state)

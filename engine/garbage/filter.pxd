@@ -1,4 +1,5 @@
-from engine.entries.entry cimport DELETE, Entry
+from engine.entries.entry cimport Entry
+from engine.entries.marker cimport is_tombstone
 from engine.garbage.probe cimport Probe
 from libc.stdint cimport uint64_t
 
@@ -16,4 +17,4 @@ cdef class GarbageFilter(Filter):
 
 cdef inline bint is_deleted_at(const Entry* e, uint64_t now_ms) noexcept nogil:
     """Return whether the entry is a tombstone or has expired."""
-    return e.kind == DELETE or (e.deadline_ms != 0 and e.deadline_ms <= now_ms)
+    return is_tombstone(e) or (e.deadline_ms != 0 and e.deadline_ms <= now_ms)

@@ -20,8 +20,8 @@ cdef class Filter:
         return 0
 
     cdef const Entry* shrunk(self, const Entry* e) except NULL nogil:
-        """Return what to store for an entry that is not dropped: itself, or the same version with a shorter
-        value, which is lent until the next call."""
+        """Return what to store for an entry that is not dropped: itself, or one with the same key and dot and
+        a shorter value, which is lent until the next call."""
         return e
 
 

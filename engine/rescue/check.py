@@ -268,6 +268,11 @@ class TableReader:
             raise self.damage(min(offset, at), f"a gap or an overlap: byte {at} instead of {offset}")
 
 
+def is_marker(kind: int, value: bytes, deadline_ms: int) -> bool:
+    """See engine/entries/marker.pxd."""
+    return kind == 2 and deadline_ms > 1 and not value
+
+
 def count(found, entry):
     """Adds an entry to the properties."""
     key, kind, value, hlc, actor, deadline_ms, annotation = entry
@@ -278,7 +283,7 @@ def count(found, entry):
     found.entries += 1
     found.greatest_key = key
     found.raw_bytes += len(key) + len(value)
-    if kind == 2:
+    if kind == 2 and not is_marker(kind, value, deadline_ms):
         found.tombstones += 1
     elif deadline_ms:
         known = found.least_deadline_ms if found.expiring else deadline_ms
@@ -345,6 +350,8 @@ def entry_text(key, kind, value, hlc, actor, deadline_ms, annotation):
         parts.append(f"deadline {deadline_ms}")
     if annotation:
         parts.append(f"annotation {annotation}")
+    if is_marker(kind, value, deadline_ms):
+        parts.append("(the marker of an expired value)")
     if kind != 2:
         parts.append(f"value {text(value)}")
     return " ".join(parts)

@@ -31,9 +31,9 @@ for a shutdown. No clock: the caller measures. The GIL is taken for each table t
 what is in them.
 """
 
-from engine.entries.entry cimport Entry, Kind
+from engine.entries.entry cimport Entry
 from engine.entries.range_deletes cimport RangeDeletes
-from engine.garbage.filter cimport Filter
+from engine.garbage.filter cimport Filter, is_deleted_at
 from engine.reading.level_cursor cimport LevelCursor
 from engine.tables.cursor cimport TableCursor
 from libc.stdint cimport uint32_t, uint64_t
@@ -218,9 +218,7 @@ cdef class Compaction:
         """Whether a tombstone or an expired record can go."""
         cdef const Bystander* other
         cdef uint32_t i
-        if e.kind != Kind.DELETE and not (
-            e.kind == Kind.PUT and e.deadline_ms and e.deadline_ms <= self._now_ms
-        ):
+        if not is_deleted_at(e, self._now_ms):
             return False
         if e.hlc >= self._drop_below_hlc or e.annotation >= self._drop_below_hlc:
             return False
@@ -262,7 +260,7 @@ cdef class Compaction:
     cdef int _merge_some(self, uint64_t budget_bytes) except -1 nogil:
         cdef uint64_t done = 0
         cdef uint32_t until_look = LOOK_EVERY
-        cdef Entry* e = &self._merge.entry
+        cdef const Entry* e = &self._merge.entry
         while self._merge.valid:
             until_look -= 1
             if until_look == 0:

@@ -4,6 +4,7 @@ The range deletes of its time go into the manifest in the same edit, because the
 go away. Entries that one of them hides are not written, nor those that the owner's filter drops.
 """
 
+from engine.entries.entry cimport Entry
 from engine.entries.range_deletes cimport RangeDeletes
 from engine.garbage.filter cimport Filter
 from engine.log.format cimport SEGMENT_HEADER_BYTES
@@ -104,13 +105,13 @@ class FlushStep(Step):
 def add_all(TableWriter writer, Memtable memtable, RangeDeletes range_deletes, Filter filter=None):
     """Adds what the range deletes and the filter leave of the memtable; returns the number of entries."""
     cdef MemtableCursor cursor = walk(memtable, EVERYTHING)
+    cdef const Entry* e = &cursor.entry
     cdef uint64_t added = 0
     with nogil:
         cursor.seek("", 0)
         while cursor.valid:
-            if not range_deletes.covers(&cursor.entry) and (
-                    filter is None or not filter.drops(&cursor.entry)):
-                writer.add(&cursor.entry if filter is None else filter.shrunk(&cursor.entry))
+            if not range_deletes.covers(e) and (filter is None or not filter.drops(e)):
+                writer.add(e if filter is None else filter.shrunk(e))
                 added += 1
             cursor.advance()
     return added

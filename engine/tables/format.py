@@ -39,7 +39,7 @@ class TableProperties:
     entries: int = 0
     tombstones: int = 0
     expiring: int = 0
-    """Entries that have a deadline."""
+    """Values that have a deadline, and markers (engine/entries/marker.pxd)."""
     raw_bytes: int = 0
     """Keys and values, uncompressed."""
     blocks: int = 0

@@ -25,6 +25,7 @@ from engine.coding.varint cimport load64, store32
 from engine.entries.cursor cimport Cursor
 from engine.entries.entry cimport Entry, Kind
 from engine.files.disk cimport File
+from engine.entries.marker cimport is_tombstone
 from engine.tables.block cimport LARGE_BLOCK_BYTES, Compression, TRAILER_BYTES, checksum
 from engine.tables.bloom cimport LINE_BYTES, bloom_add, bloom_lines, bloom_probes
 from engine.tables.segment_meta cimport (
@@ -130,7 +131,7 @@ cdef class TableWriter:
     cdef inline void _count(self, const Entry* e) noexcept nogil:
         self._entries += 1
         self.raw_bytes += e.key_bytes + <uint64_t>e.value_bytes
-        if e.kind == Kind.DELETE:
+        if is_tombstone(e):
             self._tombstones += 1
         elif e.deadline_ms:
             if self._expiring == 0 or e.deadline_ms < self._least_deadline:

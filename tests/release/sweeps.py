@@ -30,7 +30,7 @@ def run(*words, **variables):
 @pytest.mark.parametrize(("scenario", "first", "count"), simulator_runs(FIRST, SETTINGS["seeds"]))
 def test_simulator(scenario, first, count):
     chosen = ("--scenario", scenario) if scenario else ()
-    run("tests.sim", "--seed", first, "--seeds", count, "--processes", 1, *chosen)
+    run("tests.sim", "--seed", first, "--seeds", count, "--processes", 1, "--markers", *chosen)
 
 
 def test_properties():

@@ -25,6 +25,7 @@
     centres   the same in several data centres: see failover/centres.py
     bystanders   blocked clients get each element once while another node fails (waiting/bystanders.py)
     local-pushes   clients wait at QUORUM for what others push at LOCAL_QUORUM (waiting/local_pushes.py)
+    markers   expired strings shrink while a node is absent, or clocks are wrong: see markers/
     masters   Sentinels, the slots of a returned node and write pressure, under faults: see masters/
     revoked   users and passwords are revoked under faults, and stay so: see revoked/
     messages  scripts and transactions publish while their leaders fail: see messages/
@@ -82,6 +83,7 @@ from tests.sim.failover.register import register
 from tests.sim.failover.scenario import failover
 from tests.sim.faults import Fault, draw_schedule
 from tests.sim.listeners.scenario import listeners
+from tests.sim.markers.scenario import markers
 from tests.sim.masters.world import masters
 from tests.sim.messages.world import messages
 from tests.sim.revoked.world import revoked
@@ -469,6 +471,7 @@ SCENARIOS = {"whole-disk": whole_disk, "bank-disk": bank_disk, "watches": watche
 SCENARIOS |= {name: partial(listeners, name) for name in ("tracking", "expiry", "subscriptions")}
 SCENARIOS["contended"] = contended
 SCENARIOS["local-pushes"] = local_pushes
+SCENARIOS["markers"] = markers
 SCENARIOS["mixed"] = partial(mixed, draw_options)
 SCENARIOS |= {f"mixed-{name}": partial(mixed, SCENARIOS[name])
               for name in ("tempest", "register", "failover", "whole", "transactions", "waiting")}

@@ -24,6 +24,7 @@ from cluster.repair.watermarks import note_lost_disk
 from cluster.topology.voter import FILE as VOTES
 from cluster.versions.hlc import Clock
 from engine.errors import DamagedFile, DiskFull
+from resp_kv.shell.expiry.markers import MarkerFilter
 from resp_kv.shell.storage.cluster_items import ClusterItemFilter
 from resp_kv.shell.storage.store import EngineStore
 from tests.sim.clock import Timer
@@ -100,7 +101,11 @@ class Node(Environment, membership.Events):
         relay.sender.frame_bytes_min = self.world.options.relayed_bytes_min
 
     def make_filter(self, probe, now_ms):
-        return ClusterItemFilter(probe, len(self.whole.plans))
+        items = ClusterItemFilter(probe, len(self.whole.plans))
+        if not self.world.options.markers:
+            return items
+        self.whole.certain_time.observe(self.monotonic_ms)     # as early as any server may shrink
+        return MarkerFilter(items, probe, self.whole.marker_time())
 
     def note_lost_disk(self):
         self.store.has_room()

@@ -30,6 +30,7 @@ from tests.sim.fixed import FIXED
 from tests.sim.listeners.caches import TrackingWorld
 from tests.sim.listeners.subscribers import ExpiryWorld
 from tests.sim.listeners.subscriptions import SubscriptionWorld
+from tests.sim.markers.world import MarkerWorld
 from tests.sim.masters.world import MasterWorld
 from tests.sim.messages.world import MessageWorld
 from tests.sim.named import SCENARIOS
@@ -51,7 +52,7 @@ from tests.sim.world import World
 WORLDS = {"waiting": WaitingWorld, "transactions": BankWorld, "failover": FailoverWorld, "scans": ScanWorld,
           "whole": WholeWorld, "whole-full": WholeWorld, "register": FailoverWorld,
           "centres": FailoverWorld, "masters": MasterWorld, "tracking": TrackingWorld, "expiry": ExpiryWorld,
-          "subscriptions": SubscriptionWorld,
+          "subscriptions": SubscriptionWorld, "markers": MarkerWorld,
           "whole-rot": WholeWorld, "bystanders": BystanderWorld, "whole-disk": WholeDiskWorld,
           "bank-disk": BankDiskWorld, "watches": WatchWorld, "messages": MessageWorld,
           "revoked": RevokedWorld, "local-pushes": LocalPushWorld}
@@ -73,6 +74,7 @@ def options_of(seed, arguments):
     options.canary, options.tables = arguments.canary, options.tables or arguments.tables
     options.first_version = arguments.upgrade_from or options.first_version
     options.timing = arguments.timing
+    options.markers = options.markers or arguments.markers
     if arguments.distant:
         make_distant(options)
     if not (arguments.fixed or arguments.no_rot):
@@ -95,6 +97,7 @@ def command_of(options):
             + (" --distant" if options.is_distant else "")
             + (f" --timing {options.timing}" if options.timing else "")
             + (" --tables" if options.tables and options.scenario != "shipped" else "")
+            + (" --markers" if options.markers and options.scenario != "markers" else "")
             + (" --no-rot" if not options.rots and mix_in(copy(options)).rots else "")
             + (f" --upgrade-from {options.first_version}" if options.first_version < NEWEST else "")
             + (" --fast-clock" if options.fast_clock >= 0 else "")
@@ -128,20 +131,21 @@ def options_of_seed(scenario, seed, canary="", is_distant=False):
     return mix_in(make_distant(options) if is_distant else options)
 
 
-def run_seed(scenario, canary, seed, tables=False, first_version=None, is_distant=False):
+def run_seed(scenario, canary, seed, tables=False, first_version=None, is_distant=False, markers=False):
     """Return its failure or None, and the counts of `check_once`."""
     options = options_of_seed(scenario, seed, canary, is_distant)
     options.tables = options.tables or tables
+    options.markers = options.markers or markers
     options.first_version = first_version or options.first_version
     failure, world = outcome_of(options)
     return failure, Counter() if failure else world.once_counts
 
 
 def run_many(first, count, scenario="", processes=2, canary="", tables=False, first_version=None,
-             is_distant=False):
+             is_distant=False, markers=False):
     """Yield the failures of many seeds, and then print what `check_once` has made of the others."""
     run = partial(run_seed, scenario, canary, tables=tables, first_version=first_version,
-                  is_distant=is_distant)
+                  is_distant=is_distant, markers=markers)
     total = Counter()
     for failure, counts in map_seeds(run, range(first, first + count), processes):
         total += counts
@@ -221,6 +225,7 @@ def main():
     parser.add_argument("--fixed", choices=FIXED, default="")
     parser.add_argument("--fast-clock", action="store_true")
     parser.add_argument("--tables", action="store_true", help="copy partitions as tables, in any scenario")
+    parser.add_argument("--markers", action="store_true", help="shrink expired strings, in any scenario")
     parser.add_argument("--upgrade-from", type=int, choices=OLDER_VERSIONS,
                         help="begin at this cluster version, and raise it during the run, in any scenario")
     parser.add_argument("--distant", action="store_true", help="add distant data centres to any scenario")
@@ -241,7 +246,8 @@ def main():
         return replay(options_of(arguments.seed, arguments), arguments)
     began, failures = time.monotonic(), 0
     for failure in run_many(arguments.seed, arguments.seeds, arguments.scenario, arguments.processes,
-                            arguments.canary, arguments.tables, arguments.upgrade_from, arguments.distant):
+                            arguments.canary, arguments.tables, arguments.upgrade_from, arguments.distant,
+                            arguments.markers):
         failures += 1
         print(failure, flush=True)
     took = time.monotonic() - began

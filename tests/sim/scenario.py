@@ -89,6 +89,7 @@ class Options:
     repair_interval_ms: int = 2000
     repair_rate: int = 0                   # bytes a second
     tables: bool = False                   # partitions are copied as tables, see shipping.py
+    markers: bool = False                  # expired strings shrink, as they do in a server
     final: str = "reads"                   # what makes replicas equal at the end: reads or repair
     burial: bool = True                    # all is judged once more when what is deleted has been purged
     expiring: float = 0.3                  # share of SETs with a deadline

@@ -33,7 +33,8 @@ slow = partial(pytest.param, marks=pytest.mark.slow)
 long = partial(pytest.param, marks=pytest.mark.long)
 # These have tests of their own, which run several seeds.
 ELSEWHERE = ("tempest", "churn", "elements", "growth", "waiting", "transactions", "scans", "whole",
-             "whole-full", "tracking", "expiry", "masters", "revoked", "watches", "messages", "subscriptions")
+             "whole-full", "tracking", "expiry", "masters", "revoked", "watches", "messages", "subscriptions",
+             "markers")
 
 
 @pytest.mark.timeout(3600)

@@ -105,9 +105,10 @@ def version_of(client, copy):
     newest = winner(copy.state)
     if newest is None:
         return {"answered": "yes", "siblings": 0}
+    is_deleted = newest.tombstone and (copy.state.head is not None or not newest.is_marker)
     return {"answered": "yes", "siblings": len(copy.state.siblings),
             "dot": dot_words(client, newest.hlc, newest.actor), "time": time_of(newest.hlc),
-            "deleted": "yes" if newest.tombstone else "no"}
+            "deleted": "yes" if is_deleted else "no"}
 
 
 @placement_command(

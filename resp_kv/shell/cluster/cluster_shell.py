@@ -50,6 +50,7 @@ from resp_kv.shell.cluster.unsynced import UnsyncedFile
 from resp_kv.shell.cluster.upgrade import upgrade_document
 from resp_kv.shell.dumps.requests import DumpRequests
 from resp_kv.shell.durable_file import read_file
+from resp_kv.shell.expiry.markers import MarkerFilter
 from resp_kv.shell.folder_version import promised_version
 from resp_kv.shell.preflight import cannot_listen
 from resp_kv.shell.shipping.carrier import ShellCarrier
@@ -251,7 +252,8 @@ class ClusterShell(Events):
         return [self.membership.address_of(member) for member in self.member.others()]
 
     def make_filter(self, probe, now_ms):
-        return ClusterItemFilter(probe, len(self.cluster_node.plans), self.shared.store.was_full)
+        items = ClusterItemFilter(probe, len(self.cluster_node.plans), self.shared.store.was_full)
+        return MarkerFilter(items, probe, self.cluster_node.marker_time())
 
     # -- what the membership tells ------------------------------------------------------------
 

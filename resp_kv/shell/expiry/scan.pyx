@@ -8,7 +8,8 @@ import re
 
 from cluster.storage.replica cimport slot_of
 from engine.coding.murmur cimport key_hash
-from engine.entries.entry cimport PUT, Entry
+from engine.entries.entry cimport Entry
+from engine.entries.marker cimport is_tombstone
 from engine.memory.cursor cimport walk
 from resp_kv.shell.expiry.queue cimport HASH_BITS, rank_of
 
@@ -61,7 +62,7 @@ cdef class DeadlineScan:
         cdef uint8_t[2] start = [first_slot >> 8, first_slot & 255]
         self.cursor.seek(<const char*>start, 2)
         while self.cursor.valid and not self.aborted and slot_of(e.key) < end_slot:
-            if e.deadline_ms and e.kind == PUT and is_user_key(e.key, e.key_bytes):
+            if e.deadline_ms and not is_tombstone(e) and is_user_key(e.key, e.key_bytes):
                 hash = key_hash(e.key, e.key_bytes)
                 rank = rank_of(e.deadline_ms, hash)
                 if rank > self.found.limit:

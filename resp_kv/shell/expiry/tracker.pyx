@@ -23,7 +23,8 @@ from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.row cimport LOG_ACTOR
 from cluster.versions.summary cimport SUMMARIZED
 from engine.coding.murmur cimport key_hash
-from engine.entries.entry cimport ABSENT, FOUND, NEEDS_DISK, PUT
+from engine.entries.entry cimport ABSENT, FOUND, NEEDS_DISK
+from engine.entries.marker cimport is_tombstone
 from resp_kv.shell.expiry.queue cimport EARLIEST, HASH_BITS, LATEST, Ranked, key_of, last_rank_at, rank_of
 from resp_kv.shell.expiry.scan cimport is_user_key
 
@@ -139,7 +140,7 @@ cdef class ExpiryTracker:
             return 0
         hash = key_hash(e.key, e.key_bytes)
         timer = self.queue.find(e.key, e.key_bytes, hash)
-        if timer != NULL and timer.deadline_ms == e.deadline_ms and e.kind == PUT:
+        if timer != NULL and timer.deadline_ms == e.deadline_ms and not is_tombstone(e):
             return 0
         if timer != NULL and timer.deadline_ms <= self.clock.now_ms and not ran_before(e, timer.deadline_ms):
             # The last chance to check this timer, and rare enough to wait for the disk.
@@ -152,7 +153,7 @@ cdef class ExpiryTracker:
 
     cdef int set_timer(self, Timer* timer, const Entry* e, uint64_t hash) except -1:
         """Make the key's timer, or NULL, fit the entry."""
-        cdef bint is_timed = e.kind == PUT and e.deadline_ms and self.is_news(e)
+        cdef bint is_timed = e.deadline_ms and not is_tombstone(e) and self.is_news(e)
         if is_timed and rank_of(e.deadline_ms, hash) > self.queue.limit:
             self.later_ms, is_timed = min(self.later_ms, e.deadline_ms), False
         if timer != NULL and is_timed and e.deadline_ms > timer.deadline_ms:
@@ -178,7 +179,7 @@ cdef class ExpiryTracker:
         cdef int answer
         try:
             answer = self.engine.lookup_from(key, key_bytes, 0, out)       # past the record cache
-            return ABSENT if answer == FOUND and (out.kind != PUT or ends_with_fields(out)) else answer
+            return ABSENT if answer == FOUND and (is_tombstone(out) or ends_with_fields(out)) else answer
         except (EngineError, OSError, StoreError):
             return ABSENT
 

@@ -1,7 +1,8 @@
 """Which records SCAN, KEYS, RANDOMKEY, DBSIZE and INFO see: those that GET and EXISTS see.
 
 A key exists while its newest sibling lives. Its entry lasts while any sibling does, since KV.GET shows them
-all (cluster/versions/state.pyx). So the two differ only for records with several siblings.
+all (cluster/versions/state.pyx). So the two differ only for records with several siblings, and for a marker
+whose deadline lies ahead again, because the clock has gone back.
 """
 
 from cluster.versions.fields cimport Input, take_byte, take_number
@@ -20,7 +21,8 @@ cdef class WinnerDeadlines(Deadlines):
         cdef const uint8_t* value = <const uint8_t*>entry.value
         cdef Input source = Input(value, value + entry.value_bytes), count
         cdef Unwrapped winner
-        if not entry.actor & 1 or take_byte(&source) != STATE_VERSION or take_number(&source) < 2:
+        if not entry.actor & 1 or take_byte(&source) != STATE_VERSION or (
+                take_number(&source) < 2 and not entry.deadline_ms):
             return entry.deadline_ms
         take_sibling(&source, &winner, &count)
         return LONG_AGO_MS if winner.tombstone else winner.deadline_ms

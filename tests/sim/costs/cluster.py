@@ -154,7 +154,7 @@ def simulated(dcs, round_trip_ms=0, replication=None, partitions=4, settings=Non
         "key_count": 0, "offset_ms": 0, "drift": 0, "delay_ms": 0.1, "slow_syncs": 0, "seal_chance": 0,
         "resent": 1, "gossip": True, "gossip_ms": 1000, "write_ms": 2000, "sloppy": True,
         "log_bytes": 4 << 20, "repair_interval_ms": 600_000, "heal_ms": 1 << 30, "first_ms": 1 << 29,
-        **changes})
+        "markers": True, **changes})
     with no_broken_invariant(), no_logged_exception(), patch.object(report, "REPORTS_TIMES", False):
         cluster = SimulatedCluster(options, replication or options.founders, partitions, settings or {},
                                    keep_trace)

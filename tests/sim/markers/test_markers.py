@@ -1,0 +1,33 @@
+"""Expired strings shrink without a loss, and each wrong way to do it breaks an invariant."""
+
+from dataclasses import replace
+
+import pytest
+
+from cluster.placement.cluster_version import EXPIRY_MARKERS
+from tests.sim.markers.scenario import markers
+from tests.sim.run import failure_of
+from tests.sim.search import marks, passed
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize("layout", ["absent", "clocks"])
+def test_a_history_passes(layout):
+    passed(markers(5, layout))
+
+
+def test_a_patch_meets_a_marker(search):
+    search.reach(lambda seed: markers(seed, "repair"), marks("the base of a patch is a marker"), 6)
+
+
+@pytest.mark.parametrize("canary, layout, what", [
+    ("hoarding", "repair", "^shrinks"), ("deleting", "absent", "^announced"), ("hasty", "absent", "^waits"),
+    ("reviving", "trusted", "^hidden"), ("restamping", "repair", "^quiet"),
+    ("credulous", "clocks", "^lossless")])
+def test_a_canary_is_caught(search, canary, layout, what):
+    search.catch(lambda seed: markers(seed, layout), canary, what, 5)
+
+
+def test_nothing_shrinks_before_the_cluster_version():
+    assert failure_of(replace(markers(1, "repair"), first_version=EXPIRY_MARKERS - 1)).startswith("shrinks")

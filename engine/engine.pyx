@@ -469,18 +469,23 @@ cdef class Engine:
                             tombstones)
 
     def page_names(self, start, end, limit, offset=-1, byte=0, now_ms=0, whole=0, skip=0, deadlines=None,
-                   snapshot=None, wait=False):
+                   snapshot=None, wait=False, note_dead=None):
         """(keys, next start or None): as `page`, but only keys, of records that live at `now_ms`,
         without their first `skip` bytes. Keys that agree in their first `whole` bytes are never
         split between two pages, even if `limit` is exceeded. `deadlines` (entries/deadlines.pyx)
         replace those of the entries. With a `snapshot`, the keys are those of its moment. With
-        `wait` it reads the disk itself, past the cache."""
+        `wait` it reads the disk itself, past the cache. `note_dead` is called with the number of
+        deleted and expired records that the page has passed."""
         self.check_open()
         loads = None if wait else self.loads
         cursor = (self.view.merged(self.sequence, loads, self.options.scan_readahead_bytes)
                   if snapshot is None else snapshot.cached_cursor(loads))
-        return page_names(cursor, self.loads, as_bytes(start), as_bytes(end), limit, offset,
-                          byte, now_ms, whole, skip, deadlines)
+        keys, following, dead_count = page_names(
+            cursor, self.loads, as_bytes(start), as_bytes(end), limit, offset, byte, now_ms, whole, skip,
+            deadlines)
+        if note_dead is not None:
+            note_dead(dead_count)
+        return keys, following
 
     def scan(self, start=b"", end=b"", reverse=False):
         """Iterates over the records with start <= key < end of this moment (an empty end: no

@@ -83,11 +83,11 @@ def page_records(MergeCursor cursor, Loads loads, bytes start, bytes end, Py_ssi
 
 def page_names(MergeCursor cursor, Loads loads, bytes start, bytes end, Py_ssize_t limit, int offset,
                int byte, uint64_t now_ms, uint32_t whole, uint32_t skip, Deadlines deadlines):
-    """See Engine.page_names."""
+    """See Engine.page_names. The number of dead records is a third result."""
     cdef Entry* e = &cursor.entry
     cdef const char* bound = end
     cdef uint32_t bound_bytes = len(end)
-    cdef Py_ssize_t looked_at = 0, complete = 0, run = 0
+    cdef Py_ssize_t looked_at = 0, complete = 0, run = 0, dead_count = 0
     cdef int step
     cdef bytes group = b""
     cdef list found = []
@@ -100,19 +100,21 @@ def page_names(MergeCursor cursor, Loads loads, bytes start, bytes end, Py_ssize
             complete = len(found)
             group = e.key[:min(whole, e.key_bytes)]
             if complete >= limit or looked_at >= PAGE_ENTRIES_MAX:
-                return found, group
+                return found, group, dead_count
         looked_at += 1 + e.value_bytes // ENTRY_BYTES
         run = 0 if chosen(e, offset, byte) else run + 1
         if (e.kind == PUT and chosen(e, offset, byte) and e.key_bytes >= skip
                 and not 0 < deadline_by(deadlines, e) <= now_ms):
             found.append(e.key[skip:e.key_bytes])
+        elif run == 0:
+            dead_count += 1
         if run < RUN_MAX:
             step = cursor.advance()
         else:
             step, run, looked_at = jump(cursor, offset, byte), 0, looked_at + JUMP_ENTRIES
         if step == NEEDS_DISK:
             if complete:
-                return found[:complete], group
+                return found[:complete], group, dead_count
             cursor.hold(loads)
             raise NeedsDisk("a page of keys")
-    return found, None
+    return found, None, dead_count

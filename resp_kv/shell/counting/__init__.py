@@ -1,1 +1,1 @@
-"""How many keys there are: counted once, and then kept up to date from the keys that are written."""
+"""How many keys there are, and where: found once, and kept up to date from the keys that are written."""

@@ -4,6 +4,7 @@ from engine.engine cimport Engine
 from engine.log.patch cimport PatchWriter
 from libc.stdint cimport uint32_t
 from resp_kv.shell.counting.changes cimport KeyJournal
+from resp_kv.shell.counting.sparse_ranges cimport SparseRanges
 from resp_kv.shell.expiry.tracker cimport ExpiryTracker
 from resp_kv.shell.storage.overlay cimport Overlay
 
@@ -15,6 +16,7 @@ cdef class EngineStore(Store):
     cdef readonly object damage    # see damage.py
     cdef readonly object counter   # the KeyCounter
     cdef KeyJournal journal        # that of the counter
+    cdef readonly SparseRanges sparse
     cdef readonly bytearray field_slots    # not 0 for each slot that may have a hash with field deadlines
     cdef dict counts
     cdef object misses             # the Misses of pages and of bundles of writes

@@ -121,6 +121,7 @@ cdef class EngineStore(Store):
         self.counts, self.ranges, self.callbacks = {}, RangeReader(engine), []
         self.counting, self.counter = [], KeyCounter(engine, WINNER_DEADLINES)
         self.journal, self.field_slots = self.counter.journal, bytearray(ALL_SLOTS)
+        self.sparse = SparseRanges(engine, WINNER_DEADLINES)
         self.damage = Damage(engine, self.note_replaced)
         self.overlay, self.flush_now = Overlay(engine), partial(flush_here, engine)
         self.patch = PatchWriter()
@@ -161,7 +162,7 @@ cdef class EngineStore(Store):
         try:
             if self.is_holding:
                 return self.overlay.put(&entry)
-            note_key(self.journal, key, key_bytes)
+            note_write(self, &entry)
             return self.engine.add(&entry)
         except engine_errors.EngineError as error:
             raise refused(error) from None
@@ -385,6 +386,8 @@ cdef class EngineStore(Store):
             self.is_retrying = False
             if self.is_holding:
                 page = self.overlay.page(read, start, end, database, now_ms)
+            elif not wait and self.sparse.may_serve(now_ms, snapshot):
+                page = self.sparse.page(read, start, end, limit, database, now_ms)
             else:
                 page = read(skip=PREFIX_BYTES)
         except engine_errors.NeedsDisk:
@@ -495,6 +498,7 @@ cdef class EngineStore(Store):
         """Records with start <= key < end have changed past `write`. Call it in the same turn."""
         first, behind = slots_between(start, end)
         self.counter.note_replaced(first, behind)
+        self.sparse.clear()
         self.field_slots[first:behind] = ALL_SLOTS[first:behind]
         self.expiry.scan_again(bytes(first) + ALL_SLOTS[first:behind] + bytes(SLOTS - behind))
 
@@ -589,6 +593,12 @@ cdef inline Entry entry_of(const char* key, uint32_t key_bytes, const Row* row) 
                  row.annotation, DELETE if row.tombstone else PUT)
 
 
+cdef inline int note_write(EngineStore store, const Entry* entry) except -1:
+    if store.sparse.bytes:
+        store.sparse.note(entry)
+    return note_key(store.journal, entry.key, entry.key_bytes)
+
+
 cdef inline Bytes bytes_of(Span span) noexcept:
     return Bytes(span.at, span.size)
 
@@ -603,7 +613,7 @@ cdef int log_overlay(EngineStore store) except -1:
             list(overlay.staging.records.values())):
         lend(record, &entry)
         if not (overlay.flushes and overlay.is_flushed(entry.key, entry.key_bytes, entry.hlc)):
-            note_key(store.journal, entry.key, entry.key_bytes)
+            note_write(store, &entry)
             store.engine.add(&entry)
     if overlay.flushes:
         store.seal_flushed()
@@ -616,6 +626,7 @@ cdef int ingest_overlay(EngineStore store) except -1:
     engine.ingest([store.table])
     store.overlay.staging.take_table()
     store.counter.note_replaced(0, SLOTS)
+    store.sparse.clear()
     engine.sync()
     step = engine.schedule.take_ingestions()
     step.run()

@@ -109,6 +109,16 @@ cdef class FieldSchedule:
         self.order.remove(due_ms, text)
         return text[0], text[1:], due_ms
 
+    def listed(self):
+        """Return an iterator over the places that are in the schedule now."""
+        return map(place_in, list(self.times))
+
+    def note_gone(self, int database, bytes key, uint64_t now_ms):
+        """A hash seems to be deleted. It is due at once, since only a purge can tell for certain."""
+        self.drop_index((database, key))
+        if bytes((database,)) + key in self.times:
+            self.note(database, key, now_ms)
+
     cdef DeadlineIndex index(self, tuple place, tuple epoch):
         """Return the index of a hash, or None if there is none of this epoch."""
         cdef DeadlineIndex index = self.indexes.get(place)
@@ -135,3 +145,7 @@ cdef class FieldSchedule:
     cdef int drop_index(self, tuple place) except -1:
         self.indexes.pop(place, None)
         return 0
+
+
+def place_in(bytes text):
+    return text[0], text[1:]

@@ -414,6 +414,9 @@ cdef class ExpiringHash(Hash):
             for name, value in self.pending.items():
                 if is_deadline(name, value):
                     index.add(deadline_in(value), name)
+            # Replaced deadlines stay listed, since a write may fail. The next purge makes a new index.
+            if index.cursor is None and index.entries.size > 2 * summary.timed + PURGE_ITEMS:
+                self.schedule.drop_index(self.place)
         return 0
 
     cdef bint claim(self, Summary summary) except -1:

@@ -4,7 +4,8 @@ The work is done by the command KV.HPURGE, a few hundred fields at a time, so it
 observed like any other write. The node's FieldSchedule says for which hash it is time. Writes fill the
 schedule at the node that runs them, and so does each purge, for its next step. A walk fills it after a start,
 when the cluster's nodes or partitions have changed, and when it has overflowed. It passes only the slots that
-may have such hashes.
+may have such hashes. DEL and SET do not tell the schedule, so it is checked for deleted hashes whenever it
+has doubled.
 
 On a cluster a purge runs at the key's coordinator and never counts on fallbacks: a side of a split that
 lacks a quorum must not remove a field whose deadline the other side has extended.
@@ -13,7 +14,9 @@ lacks a quorum must not remove a field whose deadline the other side has extende
 import asyncio
 import logging
 import time
+from collections.abc import Iterator
 from concurrent.futures import Executor
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -37,6 +40,7 @@ WORK_S, REST_S = 0.002, 0.006      # while there is more to do, purging takes a 
 RETRY_MS = 1000
 JOBS_MAX = 16                      # under way on a cluster
 MOVED_AT_ONCE = 500                # from the result of a walk into the schedule
+CHECKED_MIN = 128                  # hashes in a schedule that is worth a check
 WALK_REST = 10                     # after an overflow: from walk to walk, in multiples of what one takes
 FOREVER_MS = (1 << 64) - 1
 
@@ -60,6 +64,9 @@ class FieldPurger:
         self.found = FieldSchedule()
         self.jobs = 0
         self.resumes_ms = 0
+        self.unchecked: Iterator[tuple[int, bytes]] = iter(())
+        self.checking: tuple[int, bytes] | None = None
+        self.checked_count = 0             # the least size of the schedule since its last check
 
     @property
     def is_joining(self) -> bool:
@@ -76,11 +83,27 @@ class FieldPurger:
             return has_found
         due = self.schedule.take(self.node.now_ms)
         if due is None:
-            return has_found
+            return self.check_next() or has_found
         database, key, _ = due
         for db, keyspace in enumerate(self.node.keyspaces):
             if keyspace.database == database:
                 (self.send if self.node.traffic.replicated else self.run)(db, database, key)
+        return True
+
+    def check_next(self) -> bool:
+        """Take a step of the check for deleted hashes; return False if none is due. Raises NeedsDisk."""
+        if self.checking is not None:
+            database, key = self.checking
+            with suppress(StoreError):
+                if all(keyspace.type(key) != "hash" for keyspace in self.node.keyspaces
+                       if keyspace.database == database):
+                    self.schedule.note_gone(database, key, self.node.now_ms)
+        elif len(self.schedule) >= max(CHECKED_MIN, 2 * self.checked_count):
+            self.unchecked, self.checked_count = self.schedule.listed(), len(self.schedule)
+        else:
+            self.checked_count = min(self.checked_count, len(self.schedule))
+            return False
+        self.checking = next(self.unchecked, None)
         return True
 
     def run(self, db: int, database: int, key: bytes) -> None:

@@ -32,7 +32,7 @@ from cluster.storage.shared cimport Shared
 from cluster.storage.store cimport ABSENT, FOUND, PENDING
 from cluster.versions.fields cimport (
     Input, put_number, put_text, put_u64, take_number, take_text, take_u64, text_bytes)
-from cluster.versions.head cimport clock_bytes, is_covered, put_clock, renamed_hlc, take_clock
+from cluster.versions.head cimport clock_bytes, exists, is_covered, put_clock, renamed_hlc, take_clock
 from cluster.versions.joining cimport item_cover, join_clocks
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
@@ -323,6 +323,11 @@ cdef class ItemIndex(Resident):
 
     cdef bint evict(self, bint between_commands) except -1:
         return self.cursor is None and Resident.evict(self, between_commands)
+
+    def is_dead(self):
+        """Waits for the disk."""
+        cdef Head head = self.holder()[1]
+        return self.cursor is None and (head is None or not exists(head, (<Shared>self.shared).clock.now_ms))
 
     def close(self):
         """Release its memory without writing anything."""

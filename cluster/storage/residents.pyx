@@ -8,7 +8,14 @@ item_records.pyx. Opening one reads a single record, the root, whatever its size
 A command writes only its items. The directory is written once at the end of the turn, into the same frame of
 the log, so a pipeline pays for it once. To be safe even if that is refused, or the frame ends early, the
 first change of a turn deletes the root. Without a root the directory is rebuilt from the items.
+
+DEL, SET and expiry do not tell a resident. So each new collection has a few others checked, and closes those
+that are dead: or they would fill the cache.
 """
+
+from contextlib import suppress
+from functools import partial
+from itertools import islice
 
 from cluster.collections.big_endian cimport number_at
 from cluster.collections.document import Document
@@ -21,15 +28,17 @@ from cluster.errors import DamagedStore, NeedsDisk, StoreError
 from cluster.paging cimport directory
 from cluster.paging.page cimport BOUND_BYTES_MAX, decode_children, encode_children
 from cluster.paging.paged_tree cimport Change, PagedTree
+from cluster.placement.keys cimport ITEM_BIT
 from cluster.storage.item_records cimport ID_BYTES, MOVED_ACTOR, OWNER_SECTION
 from cluster.storage.item_records import items_prefix
 from cluster.storage.shared cimport Shared
+from cluster.storage.store cimport ABSENT, PENDING
 from cluster.versions.fields cimport Input, put_number, put_u64, take_number, take_u64
-from cluster.versions.head cimport LEVEL_AT, LEVELS_MAX, Head, items_in, read_head
+from cluster.versions.head cimport LEVEL_AT, LEVELS_MAX, Head, is_head, items_in, read_head
 from cluster.versions.head import Item
 from cluster.versions.summary cimport is_summarized
 from cpython.bytes cimport PyBytes_AS_STRING
-from libc.stdint cimport uint8_t
+from libc.stdint cimport uint8_t, uint32_t
 
 cdef enum:
     PAGED = 2                      # Head.spread of these collections; the earlier format has 1
@@ -39,6 +48,8 @@ cdef enum:
     KEY_EXTRA_BYTES = 48           # that a record takes beyond prefix, text and value
     FEW_LOOSE_ITEMS = 1000         # a stream with more is slow to open, and stays while it is in use
     IDLE_MS = 60_000
+    CHECKED_PER_NEW = 4
+    UNCHECKED_BYTES_MAX = 128 << 10        # of the cache
 
 BYTES_MAX, WHOLE_BYTES_MAX = 256 << 20, 1 << 40
 ITEMS_PER_PORTION, BYTES_PER_PORTION = 2000, 4 << 20
@@ -305,6 +316,20 @@ cdef class Resident(ItemRecords):
         self.close()
         return True
 
+    def is_dead(self):
+        """Return whether no live head names it. Raises NeedsDisk and StoreError."""
+        cdef Row row
+        cdef bytes stored = bytes([self.prefix[0] ^ ITEM_BIT]) + self.prefix[1:-ID_BYTES - 1]
+        if self.actor == MOVED_ACTOR:
+            stored = self.read_item(OWNER_SECTION, 0, b"") or stored
+        cdef int answer = self.store.read(stored, <uint32_t>len(stored), &row)
+        if answer == PENDING:
+            raise NeedsDisk
+        if answer == ABSENT or row.tombstone or not is_head(&row):
+            return True
+        return 0 < row.deadline_ms <= (<Shared>self.shared).clock.now_ms or (
+            location_of(read_head(&row)) != self.prefix)
+
     def close(self):
         """Release its memory without writing anything."""
         for tree in self.trees:
@@ -374,7 +399,22 @@ cdef class Residents:
         self.held[resident.id] = resident
         resident.weigh()
         resident.activate()
+        if not resident.count and self.cache.bytes > UNCHECKED_BYTES_MAX:
+            (<Shared>self.shared).store.before_commit(partial(self.close_dead, resident))
         return resident
+
+    def close_dead(self, Resident new):
+        """Check those whose turn it is, except the `new` one, which may get its head in a later turn. As for
+        an eviction, no command may be under way."""
+        cdef Resident resident
+        self.end_turn()
+        for id in list(islice(self.held, CHECKED_PER_NEW)):
+            resident = self.held[id] = self.held.pop(id)
+            with suppress(NeedsDisk, StoreError):
+                if not (resident is new or resident.is_active or resident.is_damaged) and resident.is_dead():
+                    if resident.changed_hlc != resident.saved_hlc:
+                        resident.write_root()
+                    resident.close()
 
     def forget_changes(self, uint64_t since_hlc):
         """The records that were written after this time have been taken back. Those who have written them are

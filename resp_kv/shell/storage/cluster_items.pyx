@@ -8,13 +8,16 @@ The leaves of an earlier release stay until the line has passed this store's con
 version of a leaf may arrive, and only the old one names the items that it removes (cluster/items/leaves.py).
 
 The records of an index (cluster/items/index.pyx) go with their collection, or when a root has a later id.
+
+Hints go once their whole database has been flushed, since the absent replica gets that flush, too.
 """
 
 from functools import partial
 
 from cluster.items.liveness cimport Liveness
 from cluster.placement.keys cimport (
-    ITEM_BIT, KIND_BYTES, PREFIX_BYTES, SLOTS, head_key_bytes, is_item_database, item_prefix_bytes)
+    DATABASE_AT, ITEM_BIT, KIND_BYTES, PREFIX_BYTES, SLOTS, WHOLE, head_key_bytes, is_item_database,
+    item_prefix_bytes, owner_of)
 from cluster.storage.item_records cimport ID_BYTES
 from cluster.storage.store cimport FOUND
 from cluster.versions.row cimport Row
@@ -28,8 +31,13 @@ from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.string cimport memcmp
 from resp_kv.shell.storage.rows cimport give_row
 
+from cluster.placement import keys
 from cluster.repair.watermarks import key_of, row_in
+from cluster.storage.replica import SWEPT
 from resp_kv.shell.storage.conversion import ITEMS_FORMAT_KEY
+
+cdef uint8_t HINTS_FIRST = keys.HINTS_FIRST
+cdef uint32_t HINT_DATABASE_AT = keys.HINT_PREFIX_BYTES + DATABASE_AT
 
 cdef enum:
     ROOT_ID_AT = 8
@@ -46,6 +54,7 @@ cdef class ClusterItemFilter(Filter):
     cdef Liveness liveness
     cdef Buffer root_key                   # that was looked up last
     cdef uint64_t root_id, root_hlc, converted_hlc
+    cdef uint64_t flushed_hlcs[256]        # by physical database; 0: not looked up yet
 
     def __init__(self, Probe probe not None, int partitions, bint is_urgent=False):
         self.is_urgent = is_urgent
@@ -59,6 +68,8 @@ cdef class ClusterItemFilter(Filter):
 
     cdef int drops(self, const Entry* e) except -1 nogil:
         cdef Row row
+        if self.partitions and e.key_bytes > HINT_DATABASE_AT and <uint8_t>e.key[0] == HINTS_FIRST:
+            return self.is_flushed(owner_of(<uint8_t>e.key[HINT_DATABASE_AT]), e.hlc)
         if not self.partitions or e.key_bytes <= PREFIX_BYTES or <uint8_t>e.key[0] & ~ITEM_BIT >= SLOTS >> 8:
             return 0
         cdef bint is_item = is_item_database(<uint8_t>e.key[3])
@@ -82,6 +93,13 @@ cdef class ClusterItemFilter(Filter):
             give_row(FOUND, e, &row)
             return self.liveness.is_purged(&row)
         return self.liveness.line_hlc != 0 and self.drops_index(e)
+
+    cdef int is_flushed(self, int database, uint64_t hlc) except -1 nogil:
+        if database >= WHOLE and not self.flushed_hlcs[database]:
+            with gil:
+                flush = version_in(self.probe, SWEPT + bytes([database]))
+                self.flushed_hlcs[database] = 1 if flush is None else flush.hlc
+        return hlc < self.flushed_hlcs[database]
 
     cdef int drops_index(self, const Entry* e) except -1 nogil:
         return (e.hlc < self.liveness.line_hlc and not self.liveness.is_live) or self.has_later_root(e)

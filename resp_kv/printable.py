@@ -28,3 +28,12 @@ def _escape_sequence(letter: str) -> str:
     if ord(letter) in UNDECODED_BYTES:
         return f"\\x{ord(letter) - SURROGATE_OFFSET:02x}"
     return letter.encode("unicode_escape").decode("ascii")
+
+
+def size(count: float) -> str:
+    """Return a number of bytes as people read it."""
+    for unit in ("bytes", "KB", "MB", "GB"):
+        if count < 1000:
+            return f"{count:.0f} {unit}"
+        count /= 1000
+    return f"{count:.1f} TB"

@@ -16,7 +16,7 @@ class Version:
     """levels[0] is newest first (falling number), levels[1:] ascending by key. `losses` are the ranges
     of keys that the tables lack (losses.py)."""
 
-    __slots__ = ("levels", "losses", "range_deletes")
+    __slots__ = ("__weakref__", "levels", "losses", "range_deletes")
 
     def __init__(self, levels, range_deletes=(), losses=()):
         self.levels = tuple(tuple(level) for level in levels)

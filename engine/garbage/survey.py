@@ -35,7 +35,8 @@ class Survey:
     by then, and waits for the two limits."""
 
     def __init__(self, engine: Any, now_ms: int, drop_below_hlc: int, *, after: int = 0,
-                 share: float = GARBAGE_SHARE, flushes: bool = True, wall_ms: int = 0) -> None:
+                 share: float = GARBAGE_SHARE, flushes: bool = True, wall_ms: int = 0,
+                 table_bytes_min: int = TABLE_BYTES_MIN) -> None:
         self.engine, self.view, self.share = engine, engine.view, share
         self.make_filter = engine.schedule.make_filter
         self.now_ms, self.drop_below_hlc, self.wall_ms = now_ms, drop_below_hlc, wall_ms
@@ -43,11 +44,12 @@ class Survey:
         self.snapshot = engine.snapshot() if flushes else None
         self.memtable_bytes = self.view.active.bytes
         tables = sorted([table for table in self.view.version.tables()
-                         if table.number > after and table.file_bytes >= TABLE_BYTES_MIN],
+                         if table.number > after and table.file_bytes >= table_bytes_min],
                         key=lambda table: int(table.number))
         self.tables = tables[:TABLES_MAX]
         self.last: int = self.tables[-1].number if len(tables) > TABLES_MAX else 0
         self.wasteful: set[int] = set()
+        self.shares: dict[int, float] = {}         # of garbage, by the number of the table
         self.flush_gain_bytes = self.memory_gain_bytes = self.held_bytes = 0
         self.error: Exception | None = None
         self.aborted = False
@@ -89,7 +91,8 @@ class Survey:
                 self.owners_filter(self.now_ms, with_memory=True), max(self.now_ms, self.wall_ms))
 
     def sample_table(self, table: Any) -> None:
-        if self.garbage_share(table, *self.durable_limits, with_memory=False) >= self.share:
+        self.shares[table.number] = self.garbage_share(table, *self.durable_limits, with_memory=False)
+        if self.shares[table.number] >= self.share:
             self.wasteful.add(table.number)
             return
         if self.snapshot is not None:

@@ -26,6 +26,7 @@ from resp_kv.cli.local.layout import Wish
 from resp_kv.cli.output import say, tell
 from resp_kv.cli.running import bench as benches
 from resp_kv.cli.running import doctor as doctors
+from resp_kv.cli.running import reclaim as reclaims
 from resp_kv.cli.running import repair as repairs
 from resp_kv.cli.running import scrub as scrubs
 from resp_kv.cli.running import status as statuses
@@ -179,6 +180,20 @@ def scrub(at: topology.At = topology.HERE, password: topology.Password = "", as_
     Exit code 0: there is none, or it was mended; 2: some is left, or a node does not answer.
     """
     raise typer.Exit(scrubs.scrub(at, password, as_json))
+
+
+@app.command()
+def reclaim(
+    at: topology.At = topology.HERE,
+    password: topology.Password = "",
+    stop: Annotated[bool, typer.Option("--stop", help="End the reclaiming that is under way.")] = False,
+    as_json: Json = False,
+) -> None:
+    """Free the disk space of deleted and expired data on all nodes now.
+
+    Exit code 0: all nodes have freed what can go; 2: a node was left out, or has not finished.
+    """
+    raise typer.Exit(reclaims.reclaim(at, password, stop, as_json))
 
 
 @app.command()

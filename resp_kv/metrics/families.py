@@ -15,6 +15,7 @@ from cluster.repair.transfers import UNKNOWN
 from cluster.topology.redundancy import available_copies, redundancy_of
 from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.server.introspection import every_row
+from resp_kv.dead_data import CAUSES, KINDS, DeadData, holders_of
 from resp_kv.metrics.catalogue import METRICS, PREFIX
 from resp_kv.node.cluster_view import GONE
 from resp_kv.node.stats import ERROR_CODES
@@ -178,6 +179,15 @@ def storage(node):
     free, total = node.host.disk_space()
     yield single("disk_free_bytes", free)
     yield single("disk_total_bytes", total)
+    yield from dead_data(DeadData.from_fields(numbers) or DeadData())
+
+
+def dead_data(estimate):
+    yield single("dead_bytes", estimate.total_bytes)
+    yield single("dead_reclaimable_bytes", estimate.reclaimable_bytes)
+    yield labelled("dead_held_bytes", {(kind,): estimate.held.get(kind, 0) for kind in KINDS})
+    held = {(holder.cause, " ".join(holder.nodes)): holder.kinds.total() for holder in holders_of([estimate])}
+    yield labelled("dead_held_by_bytes", {(cause, ""): 0 for cause in CAUSES} | held)
 
 
 def cause_in(fault: str) -> str:

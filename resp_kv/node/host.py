@@ -123,6 +123,10 @@ class Host:
         """Return how far the check of all tables is, and what is damaged, by name; start one first."""
         return {}
 
+    def reclaim(self, starts, stops):
+        """Start or stop freeing dead data. Return how far that is, and what is dead, by name."""
+        return {}
+
     def sync(self):
         """Start an fsync of the log as it is now; a Token."""
         return Token(done=True)

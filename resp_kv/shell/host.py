@@ -208,6 +208,14 @@ class ServerHost(Host):
             scrub.request()
         return scrub.progress() | scrub.damage.stats() | {"damage": scrub.damage.summary()}
 
+    def reclaim(self, starts, stops):
+        reclamation = self.server.reclamation
+        if starts:
+            reclamation.start()
+        elif stops:
+            reclamation.stop()
+        return reclamation.progress() | self.server.estimator.latest().fields()
+
     def sync(self):
         return self.begin(self.server.sync_log())
 
@@ -254,7 +262,7 @@ class ServerHost(Host):
 
     def engine_stats(self):
         shown = self.server.space.shown_with(self.server.engine.stats()) | self.server.scrub.stats()
-        return shown | {"disk_fault": self.server.disk_health.fault()}
+        return shown | {"disk_fault": self.server.disk_health.fault()} | self.server.estimator.stats()
 
     def loop_stats(self):
         driver = self.server.driver

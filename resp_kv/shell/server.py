@@ -36,6 +36,9 @@ from resp_kv.node.node import Node
 from resp_kv.node.stats import RATE_SAMPLES
 from resp_kv.resp.spool import spool_into
 from resp_kv.shell import early_signals, pidfile
+from resp_kv.shell.dead_data.estimator import Estimator
+from resp_kv.shell.dead_data.pressure import Pressure
+from resp_kv.shell.dead_data.reclamation import Reclamation
 from resp_kv.shell.expiry.service import ExpiryService
 from resp_kv.shell.file_limit import FileLimit
 from resp_kv.shell.host import RESTART, ServerHost, written
@@ -166,6 +169,8 @@ class Server:
         self.start(self.shed_forever(self.node.keyspaces[0].shared.residents))
         self.start(self.governor.run_forever())
         self.start(self.reclaimer.run_forever())
+        self.start(Pressure(self.space, self.reclamation).relieve_forever())
+        self.start(self.estimator.run_forever())
         self.start(self.scrub.run_forever())
         self.start(self.summaries.save_forever(self.background, self.sync_log))
         self.start(self.space.watch_forever())
@@ -257,7 +262,9 @@ class Server:
         self.copies = Copies(disk, store.damage, self.background, self.node)
         self.census = Census(self.engine, self.loop, shared, lambda: self.node.paused_at_ms)
         self.reclaimer = Reclaimer(self.engine, self.background, shared)
-        self.space = DiskSpace(disk, store, self.background, self.reclaimer)
+        self.estimator = Estimator(self.reclaimer)
+        self.reclamation = Reclamation(self.estimator, self.start)
+        self.space = DiskSpace(disk, store, self.background, self.reclaimer, self.estimator.latest)
         self.disk_health = DiskHealth(disk.gauge, self.background)
         self.expiry = ExpiryService(self.loop, store.expiry, self.driver, self.node.observers)
         self.background.reported_ms = self.expiry.purge_ms

@@ -23,7 +23,7 @@ from resp_kv.cli.backups.periods import Period, period_ending_with, predecessors
 from resp_kv.cli.backups.target import Target, bytes_of
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape, tell
-from resp_kv.cli.running.status import size
+from resp_kv.printable import size
 
 
 class Point(NamedTuple):

@@ -20,7 +20,7 @@ from resp_kv.cli.backups.survey import survey
 from resp_kv.cli.backups.target import Target, bytes_of, same_source
 from resp_kv.cli.failure import Failure, complain
 from resp_kv.cli.output import progress, tell
-from resp_kv.cli.running.status import size
+from resp_kv.printable import size
 
 DAMAGED, TRIES = " is damaged at byte ", 4
 PROBE_EVERY_S = 5.0

@@ -11,7 +11,8 @@ from resp_kv.cli.asking import Connection
 from resp_kv.cli.connecting.causes import Rejected
 from resp_kv.cli.failure import Failure, complain
 from resp_kv.cli.output import say
-from resp_kv.cli.running.status import ASK_S, ATTENTION, Sight, age, look, size
+from resp_kv.cli.running.status import ASK_S, ATTENTION, Sight, age, look
+from resp_kv.printable import size
 
 LOOK_S = 0.2
 PATIENCE_S = 5.0

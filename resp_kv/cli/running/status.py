@@ -17,9 +17,11 @@ from resp_kv.cli.output import console, escape, print_table, say
 from resp_kv.cli.running.advice import NO_NODE, Adviser
 from resp_kv.cli.running.centres import Centre, centres_in, show_centres
 from resp_kv.cli.running.damage import complaints_about_damage
+from resp_kv.cli.running.dead_data import dead_data_in, lines_about
 from resp_kv.cli.running.imports import stopped_imports
 from resp_kv.cli.running.transfers import Transfer, obstacles_in, transfers_in
 from resp_kv.cli.running.upgrade import next_step, version_of
+from resp_kv.printable import size
 
 ASK_S = 5.0
 WATCH_S = 1.0
@@ -84,7 +86,8 @@ def status(at, password, as_json, watch):
                               "copies": sight.adviser.topology.get("copies"),
                               "cluster_version": version_of(sight.told),
                               "next_step": next_step(sight.told, sight.adviser) or None,
-                              "transfers": [each._asdict() for each in sight.transfers]}), flush=True)
+                              "transfers": [each._asdict() for each in sight.transfers],
+                              "dead_data": dead_data_in(sight.told)}), flush=True)
         else:
             show(sight, wants, clear=watch)
         if not watch:
@@ -252,6 +255,9 @@ def row_of(sight, address):
             "clients": int(info["connected_clients"]), "memory_bytes": int(info["used_memory_rss"]),
             "disk_bytes": int(info["table_bytes"]) + int(info["log_bytes"]),
             "version": info["resp_kv_version"]}
+        if int(info.get("dead_estimated_ms", 0)):
+            row["dead_bytes"] = int(info["dead_bytes"])
+            row["reclaimable_bytes"] = int(info["dead_reclaimable_bytes"])
     if address in sight.failures:
         row["error"] = str(sight.failures[address])
     return row
@@ -266,6 +272,8 @@ def show(sight, wants, clear):
     if version := version_of(sight.told):
         step = next_step(sight.told, sight.adviser)
         say(f"cluster version {version}{': ' * bool(step)}{escape(step)}")
+    for line in lines_about(dead_data_in(sight.told), sight.adviser.command("reclaim")):
+        say(escape(line))
     if sight.hidden_hints:
         say("hints were not checked, since this user may not run KV.HINTS")
     for want in wants:
@@ -286,11 +294,3 @@ def age(seconds):
         if seconds >= length:
             return f"{seconds // length} {unit}"
     return f"{seconds} s"
-
-
-def size(count):
-    for unit in ("bytes", "KB", "MB", "GB"):
-        if count < 1000:
-            return f"{count:.0f} {unit}"
-        count /= 1000
-    return f"{count:.1f} TB"

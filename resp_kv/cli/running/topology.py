@@ -19,9 +19,9 @@ from resp_kv.cli.output import above, console, escape, print_table, say
 from resp_kv.cli.running import restart as restarts
 from resp_kv.cli.running import upgrade as upgrades
 from resp_kv.cli.running.advice import ASK_S, Adviser
-from resp_kv.cli.running.status import size
 from resp_kv.cli.running.transfers import ask_for_obstacles, ask_for_transfers
 from resp_kv.config.kinds import Copies
+from resp_kv.printable import size
 
 WATCH_S = 0.5
 REPORT_S = 5.0                 # between two lines of progress where there is no terminal

@@ -48,6 +48,7 @@ from resp_kv.shell.cluster.sent_away import withdraw_if_staying
 from resp_kv.shell.cluster.ticker import Ticker
 from resp_kv.shell.cluster.unsynced import UnsyncedFile
 from resp_kv.shell.cluster.upgrade import upgrade_document
+from resp_kv.shell.dead_data.replicas import Replicas
 from resp_kv.shell.dumps.requests import DumpRequests
 from resp_kv.shell.durable_file import read_file
 from resp_kv.shell.expiry.markers import MarkerFilter
@@ -124,6 +125,7 @@ class ClusterShell(Events):
         self.server.background.garbage = self.cluster_node.garbage
         self.server.reclaimer.hasten_repair = self.cluster_node.repairer.hasten
         self.server.reclaimer.count_writes = lambda: self.coordinator.replica.stored
+        self.server.estimator.replicas = Replicas(self.cluster_node, self.ticker.end_rest)
         if self.cluster_node.document is not None:
             self.on_document(self.cluster_node.document)
         self.follow_config()

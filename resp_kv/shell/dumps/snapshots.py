@@ -90,6 +90,7 @@ class Snapshots:
             return self.pin([Range(part.database, physical, *slots) for slots in part.slots])
 
     def pin(self, ranges: list[Range]) -> Pinned:
+        self.server.estimator.pinned.add(self.server.engine.version)
         return Pinned(self.server.engine.snapshot(), self.server.clock.now_ms, ranges)
 
     async def confirm(self, partitions: list[int]) -> None:

@@ -59,6 +59,7 @@ class Background:
         self.sync_running = self.sync_wanted = False
         self.stopping = False
         self.held = 0
+        self.lacks_room = False            # the disk is about to fill up
         self.step_error, self.retry_at = None, 0.0
         self.running_steps = {}            # step -> its future
         self.finished_steps = {}           # step -> its error, where `flush_now` has come before `step_done`
@@ -171,8 +172,8 @@ class Background:
 
     def threads_for(self, step):
         """Compactions step back behind clients, and so does the flush that begins a drop; but not while they
-        hold writers up."""
-        is_awaited = step.kind == "flush" and not self.engine.dropping(b"", b"")
+        hold writers up, or are about to."""
+        is_awaited = self.lacks_room or (step.kind == "flush" and not self.engine.dropping(b"", b""))
         return self.urgent if is_awaited or self.engine.write_pressure() else self.compactors
 
     def all_is_seen(self):

@@ -29,9 +29,11 @@ from typing import Any
 
 from cluster.errors import DiskFull, WriteRefused
 from engine.files.disk_reserve import STEP_BYTES, ReserveDisk
+from resp_kv.dead_data import DeadData
 from resp_kv.shell.periodic import until_next
 from resp_kv.shell.storage.keeping_disk import FOLDER as KEPT_LOG
 from resp_kv.shell.storage.own_files import CHECKPOINT
+from resp_kv.shell.storage.reclaimer import Pass, is_linked
 
 log = logging.getLogger("resp_kv.background")
 
@@ -59,9 +61,16 @@ USED_UP = (f"MISCONF writes are refused: {FULL}, and the reserve for deletes is 
 
 
 class DiskSpace:
-    """Sets `is_full` and `was_full` of the store, which asks it about writes while the disk is full."""
+    """Sets `is_full` and `was_full` of the store, which asks it about writes while the disk is full.
 
-    def __init__(self, disk: ReserveDisk, store: Any, background: Any, reclaimer: Any) -> None:
+    `estimate` returns the node's DeadData. `on_growth` is called whenever the room may have become less."""
+
+    def __init__(self, disk: ReserveDisk, store: Any, background: Any, reclaimer: Any,
+                 estimate: Callable[[], DeadData]) -> None:
+        self.estimate = estimate
+        self.on_growth: Callable[[], None] = lambda: None
+        self.dead_data = ""                # its summary at the last look, since a refusal must be cheap
+        self.quota_bytes = 0               # what was used when a quota last made the disk full
         self.disk, self.reserve, self.store, self.engine = disk, disk.reserve, store, store.engine
         self.background, self.reclaimer, self.loop = background, reclaimer, background.loop
         self.least_allowance_bytes = max(ALLOWANCE_BYTES_MIN, min(
@@ -85,6 +94,16 @@ class DiskSpace:
         """Return what every user could allocate, quotas aside."""
         space = os.statvfs(self.engine.path)
         return space.f_bavail * space.f_frsize
+
+    def used_bytes(self) -> int:
+        """Return what the tables, the log and a whole reserve take."""
+        return self.wanted_bytes() + self.table_bytes + self.flush_bytes()
+
+    def room_bytes(self) -> int:
+        """Return how much more can be used before the disk is full. A quota is known once it was met."""
+        room = max(0, self.free_bytes() + self.reserve.held_bytes - self.wanted_bytes())
+        below_quota = self.quota_bytes and self.quota_bytes - self.used_bytes()
+        return min(room, below_quota) if below_quota > 0 else room
 
     def measure_tables(self) -> None:
         if self.measured != self.engine.schedule.counters:
@@ -127,6 +146,7 @@ class DiskSpace:
         """Return by how many bytes the log may grow now, and make room for them. Raises OSError."""
         small, wanted = min(least + STEP_BYTES, most), self.wanted_bytes()
         if not self.store.is_full:
+            self.on_growth()
             for step in (most, small):
                 if self.reserve.grow_to(wanted + step + least):
                     return self.disk.lend_to_log(step)
@@ -164,10 +184,10 @@ class DiskSpace:
         is_room_coming = self.has_new_garbage or self.is_reclaiming
         if is_room_coming and self.loop.time() < self.wait_until_s and self.is_short():
             return 0
-        raise DiskFull(REFUSAL)
+        raise DiskFull(f"{REFUSAL}. {self.dead_data}")
 
     def admit_addition(self) -> None:
-        raise DiskFull(REFUSAL)
+        raise DiskFull(f"{REFUSAL}. {self.dead_data}")
 
     def admit_removal(self) -> None:
         """Raise WriteRefused if the reserve has no room for a write that only removes data.
@@ -176,7 +196,7 @@ class DiskSpace:
         if self.is_used_up():
             self.reserve.grow_to(self.wanted_bytes())      # some space may have come since the last look
             if self.is_used_up():
-                raise WriteRefused(USED_UP)
+                raise WriteRefused(f"{USED_UP}. {self.dead_data}")
         self.note_garbage()
 
     def is_used_up(self) -> bool:
@@ -224,11 +244,14 @@ class DiskSpace:
         self.store.is_full = self.store.was_full = self.has_new_garbage = True
         self.disk.kept_bytes = max(self.disk.kept_bytes, self.wanted_bytes())
         self.has_quota |= self.free_bytes() >= self.wanted_bytes() + self.headroom_bytes()
+        self.quota_bytes = self.used_bytes() if self.has_quota else 0
+        self.dead_data = self.estimate().summary()
         self.full_s = self.loop.time()
         self.wait_until_s = self.full_s + WAIT_S_MAX
         self.became_full.set()
         self.reserve.release(STEP_BYTES)   # the log file may be on the same disk
-        log.error("%s: %s, so writes that add data are refused. %s", self.engine.path, FULL, self.remedy())
+        log.error("%s: %s, so writes that add data are refused. %s. %s", self.engine.path, FULL,
+                  self.remedy(), self.dead_data)
 
     def resume(self) -> bool:
         """Take all writes again if there is room, and return whether there is."""
@@ -274,6 +297,7 @@ class DiskSpace:
         if not self.background.steps_running:
             self.disk.drawn_bytes = 0
         if was_full:
+            self.dead_data = self.estimate().summary()
             self.disk.kept_bytes = max(self.disk.kept_bytes, self.wanted_bytes())
             self.full_s = self.loop.time()
             if not self.is_short():
@@ -284,6 +308,7 @@ class DiskSpace:
             self.store.was_full &= self.loop.time() < self.full_s + AFTERMATH_S
             self.disk.kept_bytes = 0
             self.check_room(STEP_BYTES)
+            self.on_growth()
             if is_quiet and not self.store.is_full:
                 self.reserve.release(SHRINK_BYTES_MAX, self.wanted_bytes())
         if was_full or self.engine.schedule.excused_tables:
@@ -298,10 +323,14 @@ class DiskSpace:
             if not self.has_new_garbage and self.loop.time() < due_s:
                 await asyncio.sleep(FULL_LOOK_S)
                 continue
-            began_s = self.loop.time()
+            began_s, compactions = self.loop.time(), self.engine.schedule.counters["compactions"]
             self.has_new_garbage, self.is_reclaiming = False, True
             try:
-                if await self.reclaimer.reclaim_all(LAST_GARBAGE_SHARE if self.is_short() else GARBAGE_SHARE):
+                await self.reclaimer.wait_for_steps()
+                share = LAST_GARBAGE_SHARE if self.is_short() else GARBAGE_SHARE
+                await self.reclaimer.reclaim_all(Pass(share))
+                await self.reclaimer.wait_for_steps()
+                if self.engine.schedule.counters["compactions"] != compactions:
                     self.note_garbage()    # tombstones become garbage when what they hid is gone
             finally:
                 self.is_reclaiming = False
@@ -316,11 +345,3 @@ def total_bytes(directory: str) -> int:
         path = os.path.dirname(path)
     space = os.statvfs(path)
     return space.f_blocks * space.f_frsize
-
-
-def is_linked(table: Any) -> bool:
-    """Return whether a checkpoint or a backup shares a table's file, whose removal then frees nothing."""
-    try:
-        return os.stat(table.path).st_nlink > 1
-    except OSError:
-        return False                       # the compaction will report it

@@ -9,10 +9,12 @@ do. So they cause a pass over all tables only at intervals that grow with the da
 
 import asyncio
 import logging
+import os
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any
 
-from engine.garbage.survey import GARBAGE_SHARE, Survey
+from engine.garbage.survey import GARBAGE_SHARE, TABLE_BYTES_MIN, Survey
 
 log = logging.getLogger("resp_kv.background")
 
@@ -28,6 +30,18 @@ SLOTS = 4096                   # of the block cache, cleaned in one turn
 HELD_BYTES_MIN = 2 << 20
 QUIET_BYTES_PER_S = 10 << 20   # of tables that are surveyed where only the node's own records change
 QUIET_S_MAX = 600.0
+
+
+@dataclass
+class Pass:
+    """One pass of `reclaim_all`, which rewrites each table of which this `share` is garbage. `done` and
+    `total` count the bytes of tables."""
+
+    share: float
+    table_bytes_min: int = TABLE_BYTES_MIN
+    should_end: Callable[[], bool] = lambda: False
+    done: int = 0
+    total: int = 0
 
 
 class Reclaimer:
@@ -83,7 +97,7 @@ class Reclaimer:
     def begin_pass(self) -> bool:
         """Return whether a pass over all tables is due, and if so, note that it begins."""
         engine, now_s = self.engine, self.loop.time()
-        state = self.count_writes(), engine.layout, self.shared.expired, tuple(engine.view.range_deletes)
+        state = self.state()
         pause_s = min(QUIET_S_MAX, engine.stats()["table_bytes"] // QUIET_BYTES_PER_S)
         if state == self.surveyed and (
                 engine.written_position == self.surveyed_position or now_s < self.surveyed_s + pause_s):
@@ -91,27 +105,68 @@ class Reclaimer:
         self.surveyed, self.surveyed_position, self.surveyed_s = state, engine.written_position, now_s
         return True
 
-    async def reclaim_all(self, share: float) -> bool:
-        """For a full disk: flush, and without a rest rewrite every table of which this share is garbage.
-        Return whether a table was replaced."""
+    def state(self) -> object:
+        """Return something that changes with the data, but not with the node's own records."""
+        engine = self.engine
+        return self.count_writes(), engine.layout, self.shared.expired, tuple(engine.view.range_deletes)
+
+    def look_again(self) -> None:
+        """Make a pass due, although nothing was written."""
+        self.surveyed = None
+
+    async def reclaim_all(self, work: Pass) -> bool:
+        """Flush, and rewrite the wasteful tables without a rest. Return whether a table was replaced.
+
+        It waits only for its own steps, since under heavy writing some step always runs."""
         counters, after = self.engine.schedule.counters, 0
         compactions = counters["compactions"]
-        await self.wait_for_steps()
-        if not self.background.stopping:
-            self.engine.try_seal()
-        await self.wait_for_steps()
-        async with self.surveying:
-            while not self.background.stopping:
-                survey = await self.run_survey(after, share, flushes=False)
-                survey.finish()
-                await self.wait_for_steps()
-                if not (after := survey.last):
+        await self.flush()
+        sizes = {table.number: table.file_bytes for table in self.engine.version.tables()}
+        work.total = sum(sizes.values())
+        while True:
+            async with self.surveying:
+                if self.background.stopping or work.should_end():
                     break
+                after = await self.rewrite_some(work, after, sizes)
+            if not after:
+                break
         return bool(counters["compactions"] != compactions)
 
-    async def run_survey(self, after: int, share: float, *, flushes: bool) -> Survey:
+    async def flush(self) -> None:
+        sequence = self.engine.stats()["sequence"]
+        await self.wait_for_steps(lambda: self.engine.view.sealed is None or self.has_flushed(sequence))
+        if not self.background.stopping and not self.has_flushed(sequence):
+            self.engine.try_seal()
+            await self.wait_for_steps(lambda: self.has_flushed(sequence))
+
+    def has_flushed(self, sequence: int) -> bool:
+        return bool(self.engine.schedule.flushed_sequence >= sequence)
+
+    async def rewrite_some(self, work: Pass, after: int, sizes: dict[int, int]) -> int:
+        """Run one survey of a pass, and its rewrites. Return where the next one goes on, or 0."""
+        survey = await self.run_survey(after, work.share, flushes=False, table_bytes_min=work.table_bytes_min)
+        # Rewriting a table that a checkpoint shares takes more space, so the lower bar is not for those.
+        survey.wasteful -= {table.number for table in survey.tables if table.number in survey.wasteful
+                            and survey.shares[table.number] < GARBAGE_SHARE and is_linked(table)}
+        survey.finish()
+        schedule = self.engine.schedule
+        surveyed = sum(size for number, size in sizes.items() if not survey.last or number <= survey.last)
+
+        def is_over() -> bool:
+            left = survey.wasteful.intersection(table.number for table in self.engine.version.tables())
+            work.done = surveyed - sum(sizes.get(number, 0) for number in left)
+            return not left or work.should_end()
+
+        await self.wait_for_steps(is_over)
+        if work.should_end():
+            schedule.note_wasteful(())
+        return survey.last
+
+    async def run_survey(self, after: int, share: float, *, flushes: bool,
+                         table_bytes_min: int = TABLE_BYTES_MIN) -> Survey:
         self.survey = survey = Survey(
             self.engine, *self.background.limits(), after=after, flushes=flushes, share=share,
+            table_bytes_min=table_bytes_min,
             wall_ms=0 if self.hasten_repair is None else self.shared.clock.now_ms)
         await self.loop.run_in_executor(self.background.compactors, survey.run)
         self.survey = None
@@ -125,9 +180,10 @@ class Reclaimer:
             self.surveyed_s = -QUIET_S_MAX         # look again after the next proof
         return survey
 
-    async def wait_for_steps(self) -> None:
+    async def wait_for_steps(self, is_over: Callable[[], bool] = lambda: False) -> None:
+        """Wait until no step is left that can run, or until `is_over`."""
         self.background.step_soon()
-        while self.background.steps_running:
+        while not is_over() and (self.background.steps_running or self.background.held):
             await asyncio.sleep(URGENT_LOOK_S)
 
     async def wait_for_rewrites(self) -> None:
@@ -159,3 +215,11 @@ class Reclaimer:
     def stop(self) -> None:
         if self.survey is not None:
             self.survey.aborted = True
+
+
+def is_linked(table: Any) -> bool:
+    """Return whether a checkpoint or a backup shares a table's file, whose removal then frees nothing."""
+    try:
+        return os.stat(table.path).st_nlink > 1
+    except OSError:
+        return False                       # the compaction will report it

@@ -86,6 +86,8 @@ DESTRUCTIVE = {
         tests=ON_A_CLUSTER),
     "scrub": Row("damaged blocks", "--at --password",
                  tests=("damage/test_mending.py::test_the_scrub_on_request_finds_what_nobody_reads",)),
+    "reclaim": Row("deleted and expired data", "--at --password --stop",
+                   tests=("test_dead_data.py::test_one_node_frees_what_is_dead_and_keeps_the_rest",)),
     "repair": Row(
         "outdated versions; --accept-loss gives up what only absent nodes have",
         "--at --password --accept-loss",

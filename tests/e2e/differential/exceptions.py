@@ -96,7 +96,8 @@ NOT_GENERATED = {
         "bgrewriteaof bgsave kv.backup kv.restart save shutdown",
     "It is about the nodes of a cluster, which a single Redis does not have.":
         "asking cluster kv.clock kv.consistency kv.hints kv.leaders kv.leave kv.nodes kv.partitions "
-        "kv.remove kv.repair kv.replace kv.replication kv.ring kv.scrub kv.topology kv.weight kv.where "
+        "kv.reclaim kv.remove kv.repair "
+        "kv.replace kv.replication kv.ring kv.scrub kv.topology kv.weight kv.where "
         "readonly "
         "readwrite wait waitaof",
     "It shows or changes what only we store.": "kv.conflicts kv.hpurge kv.versions",

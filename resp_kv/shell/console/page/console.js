@@ -1,6 +1,7 @@
 // The page asks its node every second or two and draws what it is told.
 
 import { ask, fieldsOf, refusal, request } from "./asking.js";
+import { lookAtDeadData } from "./dead_data.js";
 import { lookAtKey } from "./key.js";
 import { age, at, counted, drawn, duration, figure, fill, made, printable, size, timeUnit, whole, write } from "./showing.js";
 
@@ -360,4 +361,5 @@ at("look").addEventListener("submit", (event) => {
 });
 forEver(lookAtNodes, 2 * SECOND);
 forEver(lookAtLoad, 2 * SECOND);
+forEver(lookAtDeadData, 5 * SECOND);
 forEver(lookAtTheRest, 5 * SECOND);

@@ -1,0 +1,85 @@
+"""Values that expire do not fill a small disk, even while a node is down."""
+
+import os
+import time
+
+import pytest
+import redis
+
+from tests.e2e.cluster import accepted
+from tests.e2e.server import eventually
+from tests.e2e.test_advice import at, run
+from tests.e2e.test_full_disk import (
+    VALUE_BYTES,
+    add_item,
+    assert_writes_resume,
+    fill,
+    keep_full,
+    nodes_on_small_disks,
+)
+
+pytestmark = pytest.mark.slow
+DISK_MB = 48
+BATCH, BATCH_S = 25, 0.1           # at most 2 MB a second, so that the live sessions fit
+
+
+def lose_one(cluster, database):
+    """Return a client of the other nodes."""
+    cluster.kill(2)
+    cluster.wait_for_loss(2)
+    client = cluster[0].client(db=database)
+    eventually(lambda: accepted(lambda: client.set("lasting", "value")))
+    return client
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("database, disks", [
+    (0, 1), *[pytest.param(database, 4, marks=pytest.mark.long) for database in (0, 1)]])
+def test_no_write_is_refused_while_sessions_expire(tmp_path, database, disks):
+    with nodes_on_small_disks(tmp_path, 3, DISK_MB) as (nodes, cluster):
+        client = lose_one(cluster, database)
+        for batch in range((disks * DISK_MB << 20) // (BATCH * VALUE_BYTES)):
+            pipeline = client.pipeline(transaction=False)
+            for number in range(BATCH):
+                pipeline.set(f"session:{batch}:{number}", os.urandom(VALUE_BYTES), px=200)
+            pipeline.execute()
+            time.sleep(BATCH_S)
+        assert client.get("lasting") == b"value"
+        assert not any("the disk is full" in node.log for node in nodes)
+
+
+@pytest.mark.parametrize("database, restarts", [(1, False), pytest.param(0, True, marks=pytest.mark.long)])
+def test_a_disk_that_is_full_of_expired_values_recovers_by_itself(tmp_path, database, restarts):
+    def add_session(pipeline, number):
+        pipeline.set(f"session:{number}", os.urandom(VALUE_BYTES), ex=15)
+        return number
+
+    with nodes_on_small_disks(tmp_path, 3) as (nodes, cluster):
+        client = lose_one(cluster, database)
+        fill(nodes, add_session, database)
+        keep_full(nodes[:2])
+        if restarts:
+            cluster.kill(0)
+            cluster.start(0)
+        assert_writes_resume(nodes[:2], database)
+        eventually(lambda: all(node.client().info("engine")["table_bytes"] < 1 << 20 for node in nodes[:2]))
+        assert client.get("lasting") == b"value"
+
+
+def test_the_error_of_a_full_disk_names_the_absent_node(tmp_path):
+    with nodes_on_small_disks(tmp_path, 3) as (nodes, cluster):
+        client = lose_one(cluster, 1)
+        fill(nodes, add_item, 1)
+        keep_full(nodes[:2])
+        held = f"held for the absent node {at(nodes[2])}"
+        code, said = run("reclaim", "--at", at(nodes[0]))
+        assert code == 2 and "on 2 nodes" in said and held in said, said
+
+        def is_explained():
+            keep_full(nodes[:2])
+            try:
+                return not client.set("more", "value")
+            except redis.ResponseError as error:
+                return "Dead data takes about" in str(error) and held in str(error)
+
+        eventually(is_explained)

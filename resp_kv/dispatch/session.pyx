@@ -4,7 +4,7 @@ import logging
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from resp_kv.commands.row cimport PLAIN_SET, SCRIPT
-from resp_kv.resp.buffered cimport are_buffers_full
+from resp_kv.resp.buffered cimport SMALL_BUFFER_BYTES, are_buffers_full
 from resp_kv.resp.parser cimport Arg
 from resp_kv.routing.pipeline.reply_queue cimport Reply
 from resp_kv.users.rights cimport WRITE, allowed
@@ -61,7 +61,7 @@ cdef class Session(Call):
         return self.stow_replies()
 
     cdef int stow_replies(self) except -1:
-        if self.out.stow():
+        if self.out.stow(SMALL_BUFFER_BYTES):
             self.mark = MOVED_MARK
         return 0
 

@@ -6,6 +6,9 @@ cdef enum:
     INCOMPLETE = 0
     COMPLETE = 1
 
+cdef enum:
+    FEW_WORDS = 16
+
 
 cdef class Parser:
     cdef Arg* argv
@@ -16,6 +19,7 @@ cdef class Parser:
     cdef Py_ssize_t capacity, remaining, at, counted
     cdef long long bulk
     cdef list inline_words
+    cdef Arg[FEW_WORDS] few         # is `argv`, unless a command has more words
     cdef int parse(self, const char* text, Py_ssize_t count) except -1
     cdef bint may_complete(self, Py_ssize_t count) noexcept
     cdef int parse_header(self, const char* text, Py_ssize_t count) except -1
@@ -24,3 +28,4 @@ cdef class Parser:
     cdef int split_quoted(self, bytes line) except -1
     cdef int add(self, const char* text, Py_ssize_t size) except -1
     cdef void restart(self) noexcept
+    cdef void release(self) noexcept

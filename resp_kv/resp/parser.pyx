@@ -49,6 +49,10 @@ cdef class Parser:
         self.argc = self.remaining = self.at = self.used = self.counted = 0
         self.bulk = -1
 
+    cdef void release(self) noexcept:
+        free(self.argv)
+        self.argv, self.capacity = NULL, 0
+
     cdef int add(self, const char* text, Py_ssize_t size) except -1:
         cdef Py_ssize_t capacity = self.capacity
         cdef Arg* grown
@@ -143,8 +147,7 @@ cdef class Parser:
         self.counted = 1
         self.argc = 0
         if self.capacity > KEPT_WORDS and words <= KEPT_WORDS:
-            free(self.argv)
-            self.argv, self.capacity = NULL, 0
+            self.release()
         return COMPLETE
 
     # -- inline commands ----------------------------------------------------------------------

@@ -3,6 +3,7 @@ cdef class ReplyBuffer:
     cdef Py_ssize_t size        # bytes written so far
     cdef Py_ssize_t sent        # of which already given to the socket
     cdef Py_ssize_t capacity
+    cdef Py_ssize_t last_size   # when it was last emptied
     cdef object spool           # of unsent bytes that come before these, or None
     cdef Py_ssize_t spooled     # how many
     cdef public bint resp3
@@ -10,7 +11,7 @@ cdef class ReplyBuffer:
     cdef inline Py_ssize_t unsent(self) noexcept:
         return self.size - self.sent + self.spooled
 
-    cdef bint stow(self) except -1
+    cdef bint stow(self, Py_ssize_t kept_max) except -1
     cdef int pass_on(self, const char* text, Py_ssize_t count) except -1
     cdef Py_ssize_t peek_spool(self, char* room, Py_ssize_t count) except -1
     cdef int use_spool(self, Py_ssize_t count) except -1

@@ -70,14 +70,14 @@ cdef class ReplyBuffer:
         self.start, self.capacity = grown, capacity
         return 0
 
-    cdef bint stow(self) except -1:
+    cdef bint stow(self, Py_ssize_t kept_max) except -1:
         """Give back the memory of a large buffer, and return whether its bytes have moved. They go to the
         spool if they are many, and one can be had."""
         cdef Py_ssize_t count = self.size - self.sent
         cdef bytes few
         if self.capacity <= KEPT_CAPACITY:
             return False
-        if count <= KEPT_CAPACITY:
+        if count <= kept_max:
             few = self.start[self.sent:self.size]
             empty(self)
             self.raw(few, count)

@@ -42,6 +42,7 @@ cdef class Traffic:
     cdef public long long backlog_bytes_max  # of all commands of a client that wait
     cdef public object postponed           # while a transaction of a single node runs: messages/postponed.py
     cdef public object large_commands      # on a cluster: routing/pipeline/large_commands.py
+    cdef public object key_counter         # while somebody looks for hot keys: commands/hot_keys/counter.pyx
     cdef public long long unsent_bytes_max   # replies of a client that wait; then its commands do
     cdef public bint tracking
     cdef uint64_t steady_ms                # boot_ms(), since the commands have come that run now

@@ -53,6 +53,7 @@ cdef class PendingReply(Reply):
     cdef uint64_t use
     cdef bytes value
     cdef object held                       # the HeldBytes of a long value, until it is written
+    cdef object key_use                    # its KeyUse while hot keys are counted, else None
     cdef object batch                      # of JOINED_USE, as are the next three
     cdef Py_ssize_t text_bytes             # that its commands take in the batch
     cdef int commands                      # how many these are; a transaction counts as one

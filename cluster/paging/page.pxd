@@ -23,6 +23,9 @@ cdef class Page(Cached):
     cdef Tree items                # None: not loaded
     cdef dict overlay              # {(number, text): value, or None for gone}, while it is not loaded
     cdef bint is_pinned
+    cdef int64_t dead              # an estimate of the dead records from `least` to `most`
+    cdef int64_t dead_below, dead_above        # and of those in the rest of its range
+    cdef object inventory          # None: it is loaded by a range read
 
     cdef int adopt(self, list children) except -1
     cdef int add_up(self) except -1

@@ -9,6 +9,8 @@ cdef class Records(Cached):
     cdef list changes                      # of the command that runs, not written yet
     cdef uint64_t last_page_id
     cdef bint must_not_wait                # reads go to the disk themselves, and raise no NeedsDisk
+    cdef bint keeps_dead                   # dead records may stay for any length of time
+    cdef int unchecked_left                # inventories to write before dead records are counted again
     cdef int activate(self) except -1
     cdef bytes read_item(self, char section, uint64_t number, bytes text)
     cdef void prefetch_item(self, char section, uint64_t number, bytes text) noexcept
@@ -32,6 +34,7 @@ cdef class PagedTree(Tree):
     cdef char section
     cdef bint has_scores, is_index
     cdef bint is_read_in_order             # a rank has been asked for, so loaded segments are of use
+    cdef Py_ssize_t copied_bytes_max       # of a value that an inventory holds
     cdef Page segment_for(self, uint64_t number, object text, Py_ssize_t* before)
     cdef Page segment_at(self, Py_ssize_t* rank)
     cdef object look_up(self, Page segment, uint64_t number, bytes text)
@@ -49,3 +52,4 @@ cdef class PagedTree(Tree):
 
 cdef int64_t item_bytes(bytes text, object value) noexcept
 cdef bytes encoded(object value)
+cdef tuple bounds_of(Page segment)

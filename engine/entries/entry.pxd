@@ -32,11 +32,14 @@ cdef struct Entry:
 
 cdef inline int newer(const Entry* a, const Entry* b) noexcept nogil:
     """1 if `a` supersedes `b`: greater dot, or the same dot with a later annotation; of two annotations of
-    one moment the later deadline, so that all who have both keep the same one."""
+    one moment the later deadline, so that all who have both keep the same one. A value supersedes its own
+    marker (marker.pxd)."""
     if a.hlc != b.hlc:
         return a.hlc > b.hlc
     if a.actor != b.actor:
         return a.actor > b.actor
     if a.annotation != b.annotation:
         return a.annotation > b.annotation
-    return a.deadline_ms > b.deadline_ms
+    if a.deadline_ms != b.deadline_ms:
+        return a.deadline_ms > b.deadline_ms
+    return a.kind == PUT and b.kind == DELETE and b.deadline_ms > 1 and b.value_bytes == 0

@@ -96,6 +96,7 @@ cdef class Deadline:
         cdef Deadline part = new_deadline(roster, self.timeout_ms)
         part.span_ms, part.began_ms = self.span_ms, self.began_ms
         part.last_ms = max(self.last_ms, roster.running_ms())
+        part.waits = self.waits
         return part
 
     cdef int allow_for_load(self, Roster roster, Plan plan) except -1:
@@ -115,6 +116,7 @@ cpdef Deadline new_deadline(Roster roster, uint32_t timeout_ms, uint32_t read_ti
         span_ms = max(span_ms, SPAN_TIMEOUTS * usual_timeout_ms(roster, timeout_ms))
     deadline.timeout_ms, deadline.span_ms = timeout_ms, <uint32_t>min(span_ms, <double>0xFFFFFFFFU)
     deadline.began_ms = roster.running_ms()
+    deadline.waits.noted_ms = roster.env.monotonic_ms
     deadline.last_ms = deadline.began_ms + deadline.span_ms
     return deadline
 

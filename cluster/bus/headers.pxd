@@ -48,7 +48,7 @@ cdef packed struct OutcomeHeader:
     uint64_t hlc, actor                    # of the write
     uint64_t taken_by                      # positions in the plan of the epoch `since`
     uint64_t newest_hlc                    # of what has overtaken it
-    uint32_t unused
+    uint32_t longest_wait                  # at its coordinator (waits.pyx), or 0
     uint32_t since
     uint16_t unused_too
     uint16_t may_be_stored
@@ -70,7 +70,8 @@ cdef packed struct JobHeader:              # EXECUTE
 
 cdef packed struct ReplyHeader:
     uint64_t request, sent_hlc
-    uint8_t[36] unused
+    uint8_t[32] unused
+    uint32_t longest_wait                  # at its leader (waits.pyx), or 0
     uint32_t since
     uint16_t cause                         # of a failure (quorum/failure.py)
     uint16_t unused_too

@@ -1,10 +1,12 @@
 from cluster.bus.defaults cimport Defaults
+from cluster.environment cimport Environment
 from cluster.requests.write cimport StampedRequest
 from libc.stdint cimport uint64_t
 
 
 cdef class Commits:
     cdef Defaults defaults
+    cdef Environment env
     cdef list uncommitted, unsynced
     cdef public object repairer
     cdef int add(self, StampedRequest request) except -1

@@ -1,3 +1,4 @@
+from cluster.bus.deadline cimport Waits
 from libc.stdint cimport uint64_t
 from resp_kv.commands.index cimport CommandIndex
 from resp_kv.commands.row cimport Command
@@ -16,6 +17,7 @@ cdef class ColdRead(Reply):
     cdef list args
     cdef Command row
     cdef ReplyBuffer answer
+    cdef uint64_t began_ms
 
 
 cdef class Connection(Session):
@@ -28,6 +30,8 @@ cdef class Connection(Session):
     cdef public object stream      # driver: its Stream; None without a socket
     cdef Meter meter               # None without metrics-port
     cdef str error                 # of the command under way, for the meter
+    cdef object slow_calls         # the SlowCalls of its node
+    cdef Waits waits               # of the command under way
     cdef int retries
     cdef int cold                  # replies that the disk owes
     cdef object generator

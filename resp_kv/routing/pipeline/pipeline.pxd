@@ -1,5 +1,6 @@
 from cluster.atomic.leased cimport LeasedKeyspace
 from cluster.atomic.task cimport Levels
+from cluster.bus.deadline cimport Waits
 from cluster.requests.coordinator cimport Coordinator
 from cluster.requests.reads cimport Read
 from cluster.storage.shared cimport Shared
@@ -13,6 +14,9 @@ from resp_kv.resp.writer cimport ReplyBuffer
 
 cpdef enum:
     TICKETS_MAX = 1024             # requests of one connection under way
+
+cdef enum:
+    SHORT_WORDS_BYTES = 40
 
 cpdef enum CheckedSlots:           # for which a command may get MOVED: see redirects.py
     NO_SLOTS = 0
@@ -64,6 +68,13 @@ cdef class PendingReply(Reply):
     cdef Py_ssize_t large_bytes            # that it counts among the node's large commands
     cdef Series series                     # where it is counted when it ends; None without metrics
     cdef uint64_t began_ns
+    # for the slow log: see slow_replies.pyx
+    cdef Waits waits                       # before it started, which was at `noted_ms`
+    cdef uint64_t start_usec               # that these waits and its start took
+    cdef int level
+    cdef list args                         # None in a batch, and where the next two hold its words
+    cdef bytes written                     # the value of a plain write
+    cdef char[SHORT_WORDS_BYTES] short_words
     cdef int measure(self) except -1
     cpdef resolve(self, bytes reply, error=*)
     cdef int end_turn(self) except -1
@@ -83,7 +94,10 @@ cdef class Pipeline:
     cdef readonly Coordinator coordinator
     cdef Traffic traffic
     cdef object owner, note_error
+    cdef object former_owner               # what the slow log shows of it, if it has left before its replies
     cdef public object batches             # the Batches of its node
+    cdef public object slow_calls          # the SlowCalls of its node
+    cdef bint has_started                  # the command that runs now has got a PendingReply
     cdef Shared shared
     cdef LeasedKeyspace leased
     cdef public object redirection         # decides about MOVED: see redirects.py

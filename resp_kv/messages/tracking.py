@@ -14,7 +14,7 @@ it is compared with the keys that have changed meanwhile. member/caching.py tell
 from contextlib import contextmanager
 
 from resp_kv.messages.tracked.broadcasts import Broadcasts, names
-from resp_kv.messages.tracked.readers import ReaderTable
+from resp_kv.messages.tracked.readers import ReaderTable, each_behind
 from resp_kv.messages.tracked.scripts import ScriptsInFlight
 from resp_kv.shrinking import shrink
 
@@ -22,7 +22,7 @@ IN_FLIGHT_KEYS_MAX = 10_000    # of `Tracker.reading`
 LIMIT_DIVISOR = 10             # of the node's memory limit, for the table
 CHANNEL = b"__redis__:invalidate"
 PUSH = b">2\r\n$10\r\ninvalidate\r\n"
-ONE_KEY = PUSH + b"*1\r\n$%d\r\n%b\r\n"
+ONE_KEY = PUSH + b"*1\r\n"
 
 
 class Tracker:
@@ -112,7 +112,7 @@ class Tracking:
         if tracker is not None and not tracker.broadcast:
             table = self.table
             table.add(client, keys)
-            if 0 < self.keys_max < len(table.keys) or 0 < self.bytes_max < table.bytes:
+            if 0 < self.keys_max < len(table.keys) or 0 < self.bytes_max < table.size:
                 self.evict()
 
     def keep_at_most(self, keys_max):
@@ -137,7 +137,7 @@ class Tracking:
                 for key in keys:
                     self.invalidate(client, tracker, [key])
             else:
-                client.tell_behind(b"".join([ONE_KEY % (len(key), key) for key in keys]))
+                client.tell_behind(each_behind(ONE_KEY, keys))
             if client.queued or client.transaction is not None:        # its reply may come after this
                 self.table.add(client, [key for key in keys if key in tracker.reading])
 

@@ -106,6 +106,8 @@ class Shelf:
 
     def share(self, script):
         """Tell the other nodes of a Script that a client has given."""
+        if self.node.relay is None:
+            return
         if script.origin == LOADED or len(script.text) <= GREETING_BYTES_MAX:
             self.tell(self.key_of(script), script.text)
 

@@ -91,7 +91,7 @@ def memory(node):
     total = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     buffers = sum(client.query_buffer_capacity + client.output_capacity for client in node.clients.values())
     startup = min(used, node.host.startup_rss_bytes)
-    dataset = max(0, used - startup - buffers - node.observers.tracking.table.bytes)
+    dataset = max(0, used - startup - buffers - node.observers.tracking.table.size)
     maxmemory, sizing = node.config.get("maxmemory"), node.config.sizing
     return [
         ("used_memory", used), ("used_memory_human", human(used)),

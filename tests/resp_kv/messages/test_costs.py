@@ -103,7 +103,7 @@ def test_clients_that_leave_leave_nothing(rig):
     timers, tracking = [], rig.node.observers.tracking
     rig.node.host.call_later = lambda _, callback: timers.append(callback)
     tracking_client(rig).run("GET", 0)
-    before = tracking.table.bytes
+    before = tracking.table.size
     for options in (["BCAST", "PREFIX", "a"], ["REDIRECT", 1]):
         client = tracking_client(rig, *options)
         client.run("EXISTS", *range(3 * readers.SWEPT_AT_ONCE))
@@ -112,7 +112,7 @@ def test_clients_that_leave_leave_nothing(rig):
     rig.run("SET", 1, 1)
     while timers:
         timers.pop()()
-    assert (tracking.table.items, tracking.table.bytes) == (1, before)
+    assert (tracking.table.items, tracking.table.size) == (1, before)
     assert sys.getsizeof(tracking.table.keys) < 2000
     assert not (tracking.redirecting or tracking.broadcasts.listeners or tracking.broadcasts.prefixes)
 

@@ -41,6 +41,8 @@ cdef enum:
     COLLECT = 2
     ERROR = -2                     # one is on top of the stack
     WORDS_ON_STACK = 32
+    EXEMPT_FACTOR = 3              # exempt bytes also let garbage grow before and during a collection
+    GARBAGE_DIVISOR = 8            # of the memory of scripts: so much garbage may await the next one
     STEPS = 300                    # instructions of a script before it first looks at the clock
 
 FIRST_STEPS = STEPS
@@ -114,7 +116,8 @@ cdef class State:
     cdef lua_State* lua
     cdef Memory memory
     cdef size_t bytes_max
-    cdef size_t exempt_bytes       # by which both limits are raised
+    cdef size_t exempt_bytes       # that count against neither limit
+    cdef size_t least_bytes        # in use between scripts, since the last `collect`
     cdef size_t given              # bytes, since a command or a function has begun to answer
     cdef public size_t given_max   # at once
     cdef public object run
@@ -164,15 +167,26 @@ cdef class State:
 
     def limit_memory(self, size_t bytes_max, size_t all_bytes_max):
         self.bytes_max = self.given_max = bytes_max
-        self.memory.bytes_max = all_bytes_max + self.exempt_bytes
+        self.memory.bytes_max = all_bytes_max + EXEMPT_FACTOR * self.exempt_bytes
 
     def exempt(self, size_t exempt_bytes):
         """Say how much of the memory in use counts against neither limit."""
-        self.memory.bytes_max = self.memory.bytes_max - self.exempt_bytes + exempt_bytes
+        self.memory.bytes_max -= EXEMPT_FACTOR * self.exempt_bytes
+        self.memory.bytes_max += EXEMPT_FACTOR * exempt_bytes
         self.exempt_bytes = exempt_bytes
 
     def collect(self):
         lua_gc(self.lua, COLLECT, 0)
+        self.least_bytes = self.memory.used
+
+    cdef int collect_leftovers(self) except -1:
+        """Lua collects nothing when it is refused memory, so garbage would be in the next script's way."""
+        cdef size_t used = self.memory.used
+        self.least_bytes = min(self.least_bytes, used)
+        if used > self.bytes_max + self.exempt_bytes or (
+                used - self.least_bytes > max(self.bytes_max // GARBAGE_DIVISOR, self.least_bytes // 2)):
+            self.collect()
+        return 0
 
     def load(self, bytes source, bytes name):
         """The Value of a chunk. Raises LuaFailed."""
@@ -244,7 +258,7 @@ cdef class State:
             lua_pushnil(lua)
             self.set_keys_and_argv(base + 1, base + 1)
             lua_settop(lua, base)
-            self.is_full()         # collects what the script left, which would be in the way of the next one
+            self.collect_leftovers()
             self.run = before
 
     cdef int set_keys_and_argv(self, int keys_at, int argv_at) except -1:

@@ -226,7 +226,8 @@ class TableReader:
     def entries(self, offset, length):
         return self.decoded(read_block, offset, length)
 
-    def check(self):
+    def check(self, knows_markers=True):
+        """Releases before 0.5.0 counted every DELETE as a tombstone, also one in the form of a marker."""
         found = TableProperties(cleared_sequence=self.properties.cleared_sequence)
         at = 0
         for last_key, meta_offset, meta_length in self.segments():
@@ -240,7 +241,7 @@ class TableReader:
                 if found.entries and entries[0][0] <= found.greatest_key:
                     raise self.damage(offset, "a block begins before the end of the one before it")
                 for entry in entries:
-                    count(found, entry)
+                    count(found, entry, knows_markers)
                     if not filter_holds(meta, entry[0]):
                         raise self.damage(meta_offset, f"the filter denies the key {entry[0]!r}")
                 found.blocks += 1
@@ -255,6 +256,8 @@ class TableReader:
             self.expect_place(offset, at)
             at += length
         self.expect_place(self.bytes - FOOTER_BYTES, at)
+        if knows_markers and found.tombstones < self.properties.tombstones:
+            return self.check(knows_markers=False)
         for name in (*NUMBERS, "least_key", "greatest_key"):
             said, is_so = getattr(self.properties, name), getattr(found, name)
             if said != is_so:
@@ -273,7 +276,7 @@ def is_marker(kind: int, value: bytes, deadline_ms: int) -> bool:
     return kind == 2 and deadline_ms > 1 and not value
 
 
-def count(found, entry):
+def count(found, entry, knows_markers):
     """Adds an entry to the properties."""
     key, kind, value, hlc, actor, deadline_ms, annotation = entry
     dot = hlc, actor
@@ -283,7 +286,7 @@ def count(found, entry):
     found.entries += 1
     found.greatest_key = key
     found.raw_bytes += len(key) + len(value)
-    if kind == 2 and not is_marker(kind, value, deadline_ms):
+    if kind == 2 and not (knows_markers and is_marker(kind, value, deadline_ms)):
         found.tombstones += 1
     elif deadline_ms:
         known = found.least_deadline_ms if found.expiring else deadline_ms

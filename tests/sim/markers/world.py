@@ -4,6 +4,7 @@
               renewals are only in memtables then
     repair    Only some replicas have shrunk their copies when they are compared and read. Then patches meet
               their markers
+    refilled  A node loses its disk, and gets the markers as records or as tables
     clocks    A node is down, and one or both of the others have a clock that is a day ahead
     trusted   An operator vouches for these clocks, so values shrink early. Then the clocks go back
 
@@ -128,6 +129,16 @@ class MarkerWorld(SimulatedCluster):
         self.check_shrunk(shrunk)
         self.write_again(self.random.sample(self.timed_keys, len(self.timed_keys) // 2))
 
+    def live_refilled(self):
+        self.write(SHORT_LIFE_MS, EXPIRES)
+        self.write(HOUR_MS, LASTS)
+        self.absent.wipe()
+        self.wait_ms(OLD_MS)
+        self.compact(self.others)
+        self.heal()
+        self.await_refills()
+        self.check_shrunk(self.machines)
+
     def live_clocks(self):
         self.write(HOUR_MS, LASTS)
         self.absent.crash(False)
@@ -175,6 +186,8 @@ class MarkerWorld(SimulatedCluster):
             if fate != KEPT_BY_ABSENT or self.holders(key, [self.absent]):
                 keys.append(key)
         for key, client in self.with_clients(keys, self.random.choice(self.others)):
+            if key.form == "annotated":    # only a replica's hint of the SET learns of the EXPIRE
+                client = self.client(self.random.choice(self.holders(key, self.others)), key.database)
             for command in FORMS[key.form](key.name, key.value, life_ms):
                 client.call(*command)
         self.timed_keys += keys

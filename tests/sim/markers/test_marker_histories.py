@@ -12,7 +12,7 @@ from tests.sim.search import marks, passed
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("layout", ["absent", "clocks"])
+@pytest.mark.parametrize("layout", ["absent", "refilled", "clocks", "trusted"])
 def test_a_history_passes(layout):
     passed(markers(5, layout))
 

@@ -5,7 +5,16 @@ import pytest
 from cluster.members.certain_time import Jump, Reading
 from cluster.placement.keys import RECEIPTS, hint_key, stored_key
 from cluster.versions.digest import record_digest
-from cluster.versions.state import EMPTY, State, annotate, count_on, from_record, merge, put, to_record
+from cluster.versions.state import (
+    EMPTY,
+    State,
+    annotate,
+    count_on,
+    from_record,
+    merge,
+    put,
+    to_record,
+)
 from engine.garbage.filter import Filter
 from engine.record import Record
 from engine.rescue.check import check_table

@@ -58,12 +58,15 @@ class Estimator:
             await asyncio.sleep(until_next(self.loop, LOOK_S))
 
     def is_outdated(self) -> bool:
-        return self.state() != self.sampled or self.clock.now_ms >= self.outdated_ms or (
+        return self.state() != self.sampled or self.expiry_ms() >= self.outdated_ms or (
             self.sizes.awaiting_bytes > 0 and self.limits() != self.sampled_limits)
 
     def state(self) -> object:
         return (self.reclaimer.state(), last_changes(self.engine.path), len(self.pinned),
                 self.replicas and self.replicas.cluster_version)
+
+    def expiry_ms(self) -> int:
+        return int(self.clock.now_ms) if self.replicas is None else self.replicas.expiry_ms()
 
     def limits(self) -> tuple[int, int]:
         """Expiry events and WATCH delay a purge only for a moment, so they count as holding nothing."""
@@ -83,7 +86,7 @@ class Estimator:
         snapshot_bytes = self.snapshot_bytes()
         logged_less_stored = self.engine.written_position - self.stored_bytes() - snapshot_bytes
         is_member = self.replicas is not None and self.replicas.cluster_version > 0
-        sample = Sample(self.engine, self.sampled_limits, now_ms, now_ms << 16 if is_member else 0)
+        sample = Sample(self.engine, self.sampled_limits, self.expiry_ms(), now_ms << 16 if is_member else 0)
         try:
             cpu_s = await self.loop.run_in_executor(self.background.compactors, cpu_time_of, sample.run)
         finally:
@@ -109,7 +112,7 @@ class Estimator:
 
 
 def outdated_ms(sample: Sample) -> int:
-    """An expired string may shrink only some time after its deadline. So a sample that has seen expired
+    """After a restart, an expired string may shrink only later. So a sample that has seen expired
     values is repeated when they are twice as old."""
     times = [sample.next_deadline_ms or ENDLESS]
     if sample.last_deadline_ms:

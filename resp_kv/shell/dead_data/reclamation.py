@@ -78,19 +78,20 @@ class Reclamation:
 
     async def reclaim(self, share: float) -> None:
         estimator = self.estimator
-        estimate = await estimator.refresh()
+        await estimator.refresh()
         before = estimator.logged_less_stored
-        if estimator.replicas is not None and estimate.total_bytes:
-            await self.release_held(estimator.replicas, estimate.estimated_ms)
+        if estimator.replicas is not None:
+            await self.release_held(estimator.replicas)
         if await self.compact(share):
             await self.compact(share)
         self.enter("estimating")
         await estimator.refresh()
         self.freed_bytes += max(0, estimator.logged_less_stored - before)
 
-    async def release_held(self, replicas: Replicas, began_ms: int) -> None:
+    async def release_held(self, replicas: Replicas) -> None:
         proof, end_s = Proof(replicas, self.loop.time()), self.loop.time() + MARKERS_S_MAX
-        while replicas.markers_lag_behind(began_ms) and self.loop.time() < end_s and not self.should_end():
+        began_ms = self.estimator.clock.now_ms
+        while replicas.expiry_ms() < began_ms and self.loop.time() < end_s and not self.should_end():
             await asyncio.sleep(LOOK_S)
         await self.compact(GARBAGE_SHARE)
         estimate = await self.estimator.refresh()      # tombstones may have been too small a share to be seen

@@ -44,9 +44,10 @@ class Replicas:
         has_failed = any(part.error is not None for part in self.repairer.parts.values())
         return "failed_repair" if has_failed else "repair"
 
-    def markers_lag_behind(self, time_ms: int) -> bool:
-        """Return whether strings may shrink, but not yet all that had expired at a time."""
-        return bool(0 < self.cluster_node.marker_time().now_ms < time_ms)
+    def expiry_ms(self) -> int:
+        """Return the time by which the estimate judges deadlines. A string may shrink only a moment after its
+        deadline, and that wait must not be blamed on an absent node."""
+        return int(self.cluster_node.marker_time().now_ms or self.repairer.clock.now_ms)
 
     def comparable_parts(self) -> list[Any]:
         """Return the partitions here whose replicas are all reachable."""

@@ -92,7 +92,8 @@ def test_a_rejection_names_its_cause(both, inputs, login, cause):
 def test_one_member_that_rejects_the_login_is_no_success(both, inputs):
     client = both[2].client()
     client.execute_command("ACL SETUSER operator off")
-    codes = dict.fromkeys(["status", "doctor", "hints", "repair", "repair --accept-loss", "scrub"], 2)
+    codes = dict.fromkeys(["status", "doctor", "hints", "repair", "repair --accept-loss", "scrub",
+                           "reclaim"], 2)
     try:
         with both.entered(tls=True, user="operator"):
             report([mismatch(both, inputs, name, code, "{last} refuses the login")

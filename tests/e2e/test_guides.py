@@ -223,7 +223,7 @@ def test_troubleshoot(guide, three):
     node = three[0]
     node.client().set("session:42", "1")
     three.catch_up()
-    for words in "status", "doctor", "KV.CLOCK":
+    for words in "status", "doctor", "KV.CLOCK", "reclaim":
         guide.run(words)
     assert "written" in guide.run("where")
     three.kill(1)

@@ -37,8 +37,10 @@ from cluster.atomic import write_limit
 from cluster.atomic.command_time cimport command_time_ms
 from cluster.atomic.large import LargeCollections, MustLock
 from cluster.bus.deadline import is_brief_work
+from cluster.bus.deadline cimport Waits
 from cluster.bus.roster cimport Roster
 from cluster.bus.transfer cimport transfer_ms
+from cluster.bus.waits cimport FOR_LOCK, THIS_NODE, begin_wait, end_wait, subject_of, swap_ending
 from cluster.bus.wire cimport STRICT
 from cluster.commits.leader cimport VERSION_BYTES, Entry, Leader, Outcome
 from cluster.errors import DamagedStore, NeedsDisk, StoreError
@@ -104,6 +106,7 @@ cdef class Execution(Proposer):
             return
         if self.locked:
             self.halt("a command asks for its keys while it has them")
+        end_wait(&self.deadline.waits, self.coordinator.env)
         if not self.has_leader():
             return
         self.locked = self.locks.acquire(self.keys)
@@ -116,9 +119,11 @@ cdef class Execution(Proposer):
             self.end(IN_USE)
         elif not self.locks.wait(self):
             self.end(TOO_MANY)
-        elif self.locks.shared_reads is not None and asks_others(self):
-            self.shares_reads = True
-            self.locks.shared_reads.add_waiter(self)
+        else:
+            if self.locks.shared_reads is not None and asks_others(self):
+                self.shares_reads = True
+                self.locks.shared_reads.add_waiter(self)
+            begin_wait(&self.deadline.waits, self.coordinator.env, FOR_LOCK)
 
     def resume(self):
         """The keys are free that it has waited for."""
@@ -198,8 +203,10 @@ cdef class Execution(Proposer):
         self.began_ms = self.coordinator.env.steady_ms()
         if self.drop_if_unwanted():
             return
+        end_wait(&self.deadline.waits, self.coordinator.env)
         view.ask(self.coordinator, self.read_level, self.leader is None and len(self.keys) != 0, self)
         if view.must_wait():
+            begin_wait(&self.deadline.waits, self.coordinator.env, FOR_LOCK)
             self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
             return
         if self.defers_reading():
@@ -285,6 +292,7 @@ cdef class Execution(Proposer):
         ahead these are, since they never go back from one leader to the next."""
         cdef Clock clock = self.coordinator.clock
         cdef uint64_t now_ms = clock.now_ms
+        end_wait(&self.deadline.waits, self.coordinator.env)
         if self.levels.read == SERIAL or self.levels.write == SERIAL:
             clock.now_ms = max(now_ms, clock.last >> LOGICAL_BITS)
         elif self.keys:
@@ -527,6 +535,11 @@ cdef class Execution(Proposer):
                 self.view.catch_up()
                 self.step()
 
+    def note_wait(self, int awaited, int member=THIS_NODE):
+        """Name what its large collections wait for from now on (bus/waits.pyx)."""
+        end_wait(&self.deadline.waits, self.coordinator.env)
+        self.deadline.waits.awaited = subject_of(awaited, member)
+
     def read_ended(self, error, not_begun):
         """The KeyReader has everything that was wanted, or has failed."""
         if self.task is None or (error is None and self.drop_if_unwanted()):
@@ -588,12 +601,15 @@ cdef class Execution(Proposer):
         self.locks.running.pop(self, None)
         self.view.close()
         reply, self.reply = self.reply, None
+        end_wait(&self.deadline.waits, self.coordinator.env)
+        cdef Waits* outer = swap_ending(&self.deadline.waits)
         try:
             if error is not None:
                 task.ended(self, None, as_failure(error))
             else:
                 task.ended(self, settled(reply) if self.view.late else reply, None)
         finally:
+            swap_ending(outer)
             self.unlock()
         return 0
 

@@ -17,6 +17,7 @@ from functools import partial
 
 from cluster.atomic.opening cimport name_of
 from cluster.atomic.writer_name cimport collection_actor
+from cluster.bus.waits cimport FOR_DISK_READ
 from cluster.collections.fields cimport FEW
 from cluster.commits.leader cimport VERSION_BYTES
 from cluster.errors import StoreError
@@ -113,6 +114,7 @@ cdef class LargeCollections:
         self.begin()
         if has_missed:
             self.waits += 1
+            self.view.execution.note_wait(FOR_DISK_READ)
             self.view.coordinator.env.when_loaded(then)
             return False
         for delay_ms, source in self.opening.work or ():

@@ -15,12 +15,14 @@ from cluster.atomic.task cimport Levels
 from cluster.bus.key_filter cimport filter_of
 from cluster.bus.results cimport SUCCESS
 from cluster.bus.roster cimport Roster
+from cluster.bus.waits cimport FOR_ELECTION, FOR_LOCK, FOR_THROTTLE, begin_wait, inherit, take_gap
 from cluster.bus.wire cimport SOLE, STRICT
 from cluster.bus.work cimport CONFINED, FILTERED
 from cluster.commits.leader cimport (
     COMMITTED, DEPOSED, REFUSED, UNKNOWN, VERSION_BYTES, Entry, Leader, Outcome, Proposer, propose)
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, unit_of
 from cluster.quorum.need cimport Need
+from cluster.requests.charging cimport charge_silence
 from cluster.requests.request cimport Request, Sink
 from cluster.storage.replica cimport slot_of
 from libc.stdint cimport uint32_t, uint64_t
@@ -53,6 +55,7 @@ cdef class LoggedExecution(Execution):
             self.end(outcome.NO_AGREED_TIME)
         else:
             self.coordinator.logs.readiness.note_wait(leader)
+            begin_wait(&self.deadline.waits, self.coordinator.env, hindrance_of(leader))
             leader.election.wait(self)
         return False
 
@@ -247,6 +250,7 @@ cdef class LoggedExecution(Execution):
         self.may_take_effect = changes is not None and type(self.levels) is not ReadingLevels
         if self.timer is None and timeout_ms < self.coordinator.defaults.write_timeout_ms:
             self.timer = self.coordinator.env.call_later(timeout_ms, partial(self.run_late, timeout_ms))
+        self.entry_id = self.coordinator.requests.next_id + 1 if changes is not None else 0
         self.hand_over(changes, timeout_ms)
         if self.term == term:              # otherwise it has begun again meanwhile
             self.unlock()
@@ -293,6 +297,7 @@ cdef class LoggedExecution(Execution):
     def run_late(self, timeout_ms):
         """Its client waits less long than an entry may take."""
         cdef bint writing = self.may_take_effect
+        charge_own_entry(self)
         self.end(outcome.not_committed(self.coordinator.roster, self.plan, timeout_ms,
                                        self.levels.write if writing else self.levels.read, writing))
 
@@ -354,6 +359,25 @@ cdef class Resumption(Proposer):
         elif self.execution.task is not None:
             self.execution.restart()
         return 0
+
+
+cdef int hindrance_of(Leader leader) except -1:
+    """Return what a command waits for whose leader is not ready. A flush or a pause holds all keys."""
+    if not leader.leads() or leader.is_draining or leader.is_recovering:
+        return FOR_ELECTION
+    return FOR_THROTTLE if leader.is_window_full() else FOR_LOCK
+
+
+cdef int charge_own_entry(LoggedExecution execution) except -1:
+    """A command ends before its entry does, so it has waited for what that still waits for."""
+    cdef Request request = execution.coordinator.requests.find(execution.entry_id)
+    if request is None and execution.leader.queue:         # it has only read what others have staged
+        request = (<Entry>execution.leader.queue[0]).request
+    if request is not None:
+        charge_silence(execution.coordinator.roster, request)
+        inherit(&execution.deadline.waits, &request.deadline.waits,
+                take_gap(&execution.deadline.waits, execution.coordinator.env))
+    return 0
 
 
 cdef int begin_work(Execution execution) except -1:

@@ -15,6 +15,7 @@ The command keeps its lock meanwhile, and other commands go on.
 
 from itertools import chain, islice
 
+from cluster.bus.waits cimport FOR_DISK_READ, FOR_LOCK, FOR_REPLICA
 from cluster.bus.wire cimport SLOPPY
 from cluster.errors import DamagedStore, NeedsDisk, StoreError, WriteRefused
 from cluster.items.index cimport is_within
@@ -150,6 +151,7 @@ cdef class Opening:
         """Return whether any of these stored keys was staged."""
         waits = 0
         while any([self.replica().staged_hlc(key) for key in keys]):
+            self.view.execution.note_wait(FOR_LOCK)
             yield LOOK_MS if waits else 0, None
             waits += 1
         return waits > 0
@@ -187,6 +189,7 @@ cdef class Opening:
                 return index
             while index.scan is scan:
                 self.view.execution.note_progress()
+                self.view.execution.note_wait(FOR_DISK_READ)
                 yield WATCH_MS, scan
             if scan.error is not None:
                 raise scan.error
@@ -233,6 +236,7 @@ cdef class Opening:
             while fetch.pending and not is_enough():
                 if fetch.silent_ms() < WATCH_MS:
                     view.execution.note_progress()
+                view.execution.note_wait(FOR_REPLICA, plan.replicas[fetch.pending.bit_length() - 1])
                 yield WATCH_MS, fetch
         finally:
             fetch.cancel()

@@ -3,6 +3,7 @@
 from functools import partial
 
 from cluster.atomic.view import state_of_nothing
+from cluster.bus.waits cimport FOR_DISK_READ, begin_wait
 from cluster.bus.wire cimport INTENT, SOLE
 from cluster.errors import StoreError
 from cluster.quorum.failure import Failure, as_failure, refusal
@@ -144,6 +145,7 @@ cdef class KeyReader:
             self.coordinator.env.when_loaded(self.end)
         except StoreError:
             return False
+        begin_wait(&self.deadline.waits, self.coordinator.env, FOR_DISK_READ)
         return True
 
     def end(self):

@@ -96,7 +96,6 @@ cdef class Deadline:
         cdef Deadline part = new_deadline(roster, self.timeout_ms)
         part.span_ms, part.began_ms = self.span_ms, self.began_ms
         part.last_ms = max(self.last_ms, roster.running_ms())
-        part.waits = self.waits
         return part
 
     cdef int allow_for_load(self, Roster roster, Plan plan) except -1:

@@ -25,8 +25,10 @@ Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algori
 Cowling, "Viewstamped Replication Revisited", 2012.
 """
 
+from cluster.bus.deadline cimport Deadline, Waits
 from cluster.bus.headers cimport AppendedHeader
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
+from cluster.bus.waits cimport swap_ending
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPEND, APPENDED, APPLIED, APPLY, AT_ONCE, GAP, HIGHER_TERM, LOCAL_LOG, LOGGED, MAY_HAVE,
     NOTHING, RECOVERED, STORED, STRICT, UNCOUNTED, Frame, Header, complaint_in, make_frame, zero,
@@ -577,9 +579,18 @@ cdef class Entry(Course):
 
     cdef int tell(self, Outcome result, object error) except -1:
         cdef Proposer proposer = self.proposer
+        cdef Deadline deadline = None if self.request is None else self.request.deadline
         self.proposer = None
         self.check_level()
-        return 0 if proposer is None else proposer.decided(self.leader, result, error)
+        if proposer is None:
+            return 0
+        if deadline is None or not deadline.waits.longest[0]:      # it may have waited for an earlier entry
+            return proposer.decided(self.leader, result, error)
+        cdef Waits* outer = swap_ending(&deadline.waits)
+        try:
+            return proposer.decided(self.leader, result, error)
+        finally:
+            swap_ending(outer)
 
     cdef int begin_again(self, Request request) except -1:
         return self.leader.writes.begin_again(request)

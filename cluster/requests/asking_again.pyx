@@ -6,6 +6,7 @@ lets the lease end, or has its fence judge the leader (commits/fence.py), and ac
 
 from cluster.bus.wire cimport INSISTS
 from cluster.quorum.tally cimport Tally
+from cluster.requests.charging cimport charge_silence
 from cluster.requests.lease_waits cimport heard_by
 from cluster.requests.write cimport PERHAPS_STORED, Write, is_plain
 from cluster.requests.writes cimport was_seen_here
@@ -34,6 +35,7 @@ cdef int ask_again(Writes writes, Write request) except -1:
     cdef bytes frame = None
     cdef int i
     writes.leases.waits += 1
+    charge_silence(writes.roster, request)
     writes.roster.asked_last(request.plan, &silent)
     silent = request.plan.everywhere & ~heard_by(tally) & (silent | ~tally.open)
     request.ask_again_ms = request.lease_left_ms = tally.bound = 0

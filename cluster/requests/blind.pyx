@@ -68,6 +68,7 @@ cdef class RemoteSink(Sink):
         header.newest_hlc, header.since = request.newest_hlc, request.plan.since
         header.taken_by = request.tally.acks | request.taken_by
         header.may_be_stored = request.exposure >= RESTAMPED
+        header.longest_wait = request.deadline.waits.longest[0]
         header.flags = self.flags | WAS_MISSED * request.was_missed | (
             DEFINITE if request.text and request.text.definite else 0)
         self.env.answer(self.link, make_frame(

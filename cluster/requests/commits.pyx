@@ -5,13 +5,15 @@ A turn's writes go into the log together, at its end (`committed`). Where writes
 (Defaults.wait_for_sync) they count after the sync that covers them (`synced`).
 """
 
+from cluster.bus.waits cimport FOR_FSYNC, THIS_NODE, charge
 from cluster.quorum.tally cimport Tally
 
 
 cdef class Commits:
     """`repairer.refused(partition)` hears of what this node's replica did not take, and others may have."""
 
-    def __init__(self, Defaults defaults):
+    def __init__(self, Environment env, Defaults defaults):
+        self.env = env
         self.defaults, self.uncommitted, self.unsynced = defaults, [], []
 
     cdef int add(self, StampedRequest request) except -1:
@@ -59,6 +61,8 @@ cdef class Commits:
         cdef Tally tally
         for request in requests:
             tally = request.tally
+            if self.defaults.wait_for_sync and request.deadline is not None:
+                charge(&request.deadline.waits, self.env, FOR_FSYNC, THIS_NODE)
             if request.plan.mine >= 0:
                 tally.take(tally.open & (1 << request.plan.mine))
             tally.hinted |= tally.hint_open & tally.own_hints

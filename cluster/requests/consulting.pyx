@@ -11,9 +11,12 @@ With a value comes its version. Where this node shares the lease, and has the sa
 """
 
 cimport cython
+from cluster.bus.deadline cimport Waits
 from cluster.bus.results cimport OPEN, SUCCESS
+from cluster.bus.waits cimport swap_ending
 from cluster.bus.wire cimport CONSULT, CONSULTED, SLOPPY, STRICT, Header, make_frame, take_part, zero
 from cluster.placement.keys cimport is_stored_key
+from cluster.requests.charging cimport charge_silence
 from cluster.requests.reads cimport Read, lend
 from cluster.requests.request cimport OTHER_TYPE
 from cluster.storage.store cimport FOUND, PENDING
@@ -118,6 +121,7 @@ cdef class Consulting(Course):
         self.requests.add(request, self, self.roster.plan_of(PyBytes_AS_STRING(key)), questions,
                           questions.level, questions.timeout_ms)
         request.target, request.hedgeable = questions.member, True
+        questions.deadline = request.deadline
         zero(&header)
         header.request, header.sent_hlc, header.level = request.id, self.env.clock.last, questions.level
         header.timeout_ms, header.flags = questions.timeout_ms, questions.flags
@@ -130,32 +134,15 @@ cdef class Consulting(Course):
         """The answers, in the order of their keys: a + with version and value, a - if there is none, a t for
         another type, a d if it has to come from the disk there; empty: nobody knows. Raises BadFrame."""
         cdef Questions questions = <Questions>request.sink
-        cdef const char* at = frame.body
-        cdef const char* end = at + frame.body_bytes
-        cdef Py_ssize_t size, i, count = len(questions.keys)
         if frame.kind != CONSULTED:
             return 0
         self.requests.learn_usual(request)
         self.end(request)
-        for i in range(count):
-            try:
-                size = take_part(&at, end)
-                if size and at[0] == c"+" and size <= VERSION_BYTES:
-                    raise BadFrame("a value without its version")
-            except BadFrame:
-                self.read_otherwise(questions, i)
-                raise
-            if size == 0 or at[0] == c"d":
-                if size == 0:
-                    self.rest(questions.keys[i])
-                (<Sink>questions.sinks[i]).not_consulted()
-            elif at[0] == c"+":
-                self.compare(questions, questions.keys[i], at + 1)
-                (<Sink>questions.sinks[i]).consulted(at + 1 + VERSION_BYTES, size - 1 - VERSION_BYTES)
-            else:
-                (<Sink>questions.sinks[i]).consulted(NULL, OTHER_TYPE if at[0] == c"t" else 0)
-            at += size
-        return 0
+        cdef Waits* outer = swap_ending(&request.deadline.waits)
+        try:
+            return hand_out(self, questions, frame)
+        finally:
+            swap_ending(outer)
 
     cdef int compare(self, Questions questions, bytes key, const char* version) except -1:
         """Remember of a key that the replica here has what the other one has."""
@@ -178,6 +165,7 @@ cdef class Consulting(Course):
         cdef Questions questions = <Questions>request.sink
         if request.result != OPEN:
             return 0
+        charge_silence(self.roster, request)
         self.end(request)
         return self.read_otherwise(questions, 0)
 
@@ -186,7 +174,7 @@ cdef class Consulting(Course):
         cdef Py_ssize_t i
         for i in range(at, len(questions.keys)):
             self.rest(questions.keys[i])
-            (<Sink>questions.sinks[i]).not_consulted()
+            read_instead(self, questions, i)
         return 0
 
     def end(self, Request request):
@@ -260,6 +248,41 @@ cdef class Consulting(Course):
         except levels.BadLevel:
             owed.take(NOT_ANSWERED)
         return 0
+
+
+cdef int hand_out(Consulting consulting, Questions questions, const Frame* frame) except -1:
+    cdef const char* at = frame.body
+    cdef const char* end = at + frame.body_bytes
+    cdef Py_ssize_t size, i, count = len(questions.keys)
+    for i in range(count):
+        try:
+            size = take_part(&at, end)
+            if size and at[0] == c"+" and size <= VERSION_BYTES:
+                raise BadFrame("a value without its version")
+        except BadFrame:
+            consulting.read_otherwise(questions, i)
+            raise
+        if size == 0 or at[0] == c"d":
+            if size == 0:
+                consulting.rest(questions.keys[i])
+            read_instead(consulting, questions, i)
+        elif at[0] == c"+":
+            consulting.compare(questions, questions.keys[i], at + 1)
+            (<Sink>questions.sinks[i]).consulted(at + 1 + VERSION_BYTES, size - 1 - VERSION_BYTES)
+        else:
+            (<Sink>questions.sinks[i]).consulted(NULL, OTHER_TYPE if at[0] == c"t" else 0)
+        at += size
+    return 0
+
+
+cdef int read_instead(Consulting consulting, Questions questions, Py_ssize_t at) except -1:
+    """Have a key read in the usual way. That read goes on with the account of what was waited for."""
+    cdef uint64_t read_id = consulting.requests.next_id + 1
+    (<Sink>questions.sinks[at]).not_consulted()
+    cdef Request read = consulting.requests.find(read_id)
+    if read is not None:
+        read.deadline.waits = questions.deadline.waits
+    return 0
 
 
 @cython.no_gc

@@ -13,7 +13,9 @@ The client's next writes of the key wait until it has ended.
 from functools import partial
 
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
+from cluster.bus.waits cimport end_wait
 from cluster.bus.wire cimport Frame
+from cluster.requests.charging cimport charge_silence
 from cluster.requests.write cimport IN_LOG, UNSENT, is_stamped_elsewhere
 
 from cluster.quorum.failure import as_failure, of_stored_write
@@ -45,6 +47,7 @@ cdef class LoggedWrites(Course):
         if request.result != OPEN or request.avoids_log or request.id in self.followers:
             self.requests.env.halt("a plain write enters the commit log " + (
                 "again" if request.result == OPEN else "after it has ended"))
+        charge_silence(self.requests.roster, request)
         request.tally.begin()
         request.enter(IN_LOG, self.requests.env)
         request.course, request.target = self, -1
@@ -66,6 +69,7 @@ cdef class LoggedWrites(Course):
         cdef uint64_t now_ms = self.requests.env.monotonic_ms, last_id = request.id
         cdef list followers = self.followers.pop(request.id)
         cdef Sink sink
+        end_wait(&request.deadline.waits, self.requests.env)
         if error is None:
             self.requests.finish(request, SUCCESS, None)
         elif as_failure(error).definite and now_ms < request.expires_ms and request.result == OPEN:

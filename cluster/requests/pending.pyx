@@ -9,12 +9,14 @@ from collections import deque
 from functools import partial
 from heapq import heappop, heappush
 
-from cluster.bus.deadline cimport new_deadline
+from cluster.bus.deadline cimport Waits, new_deadline
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
 from cluster.bus.transfer cimport transfer_ms
+from cluster.bus.waits cimport end_wait, swap_ending
 from cluster.bus.wire cimport CONSULTED, HINTED, OUTCOME, REPLY, STALE
 from cluster.quorum.plan cimport EVERYONE
 from cluster.quorum.tally cimport Tally
+from cluster.requests.charging cimport charge_answer, charge_member, charge_silence
 from cluster.requests.write cimport LOGGED_STAMP, TURNED_DOWN, UNSENT, Exposure, StampedRequest, Write
 from cluster.storage.store cimport prefetch_line
 from cpython.bytes cimport PyBytes_AS_STRING
@@ -134,6 +136,7 @@ cdef class Requests:
         request.deadline = sink.deadline
         if request.deadline is None:
             request.deadline = new_deadline(self.roster, timeout_ms)
+        end_wait(&request.deadline.waits, self.env)
         cdef Py_ssize_t place = request.id % RECENT
         cdef Request earlier = <Request>self.recent[place]
         if earlier is not None:
@@ -163,6 +166,8 @@ cdef class Requests:
         if failure is not None and failure.definite and exposure_of(request) > (
                 TURNED_DOWN if request.target >= 0 else UNSENT):
             self.env.halt(f"a write that a replica may hold ends with: {failure}")
+        if self.env.monotonic_ms > request.deadline.waits.noted_ms:
+            charge_silence(self.roster, request)
         request.result, request.text = result, failure
         drop_successor(request)
         if result == NO_QUORUM:
@@ -172,14 +177,17 @@ cdef class Requests:
         if request.tally.over() and not request.is_blocked():
             self.forget(request)
         sink, request.sink = request.sink, None
-        (<Sink>sink).done(request)
+        cdef Waits* outer = swap_ending(&request.deadline.waits)
+        try:
+            (<Sink>sink).done(request)
+        finally:
+            swap_ending(outer)
         return 0
 
     cdef int end_halted(self, Request request) except -1:
         """Fail a request because this node has halted. An entry is in its leader's log from the start."""
-        is_entry = type(request) is Write and (<Write>request).owner == LOGGED_STAMP
         return self.finish(request, NO_QUORUM, of_stored_write(outcome.HALTED)
-                           if is_entry or exposure_of(request) != UNSENT else outcome.HALTED)
+                           if is_entry(request) or exposure_of(request) != UNSENT else outcome.HALTED)
 
     cdef int forget(self, Request request) except -1:
         """Nothing more is expected of it."""
@@ -215,6 +223,9 @@ cdef class Requests:
         cdef int position
         if request is None:
             return 0
+        if (request.result == OPEN or is_entry(request)) and (
+                self.env.monotonic_ms > request.deadline.waits.noted_ms):
+            charge_answer(self.roster, request, member, frame)
         if frame.kind == OUTCOME or frame.kind == REPLY or frame.kind == CONSULTED:
             if request.target == member or (
                     frame.kind == OUTCOME and type(request) is Write and (<Write>request).was_forwarded):
@@ -242,12 +253,14 @@ cdef class Requests:
         for request in self.pending.values():
             if request.target >= 0:
                 if request.target == member and request.result == OPEN:
+                    charge_member(self.roster, request, member)
                     request.course.target_lost(request)
                 continue
             position = request.plan.position(member)
             if position < 0:
                 request.course.outsider_lost(request, member)
             elif request.tally.open & (1 << position):
+                charge_member(self.roster, request, member)
                 request.tally.lose(1 << position)
                 if request.result == OPEN:
                     request.course.judge(request)
@@ -394,6 +407,7 @@ cdef class Requests:
         if self.awaits_transfer(request) or (request.result == OPEN and (
                 self.awaits_verdict(request) or self.awaits_work(request) or self.awaits_stream(request))):
             return
+        charge_silence(self.roster, request)
         text = request.course.give_up(request) if request.result == OPEN else None
         if isinstance(request, StampedRequest):
             heard_until_ms = (<StampedRequest>request).heard_until_ms
@@ -497,6 +511,10 @@ cdef int queue_hedge(Requests requests, Request request) except -1:
     else:
         requests.slow.append(request)
     return 0
+
+
+cdef inline bint is_entry(Request request) noexcept:
+    return type(request) is Write and (<Write>request).owner == LOGGED_STAMP
 
 
 cdef inline Exposure exposure_of(Request request) noexcept:

@@ -27,6 +27,7 @@ from cluster.errors import StoreError
 from cluster.quorum.need cimport Need
 from cluster.quorum.plan cimport readable
 from cluster.quorum.tally cimport Tally
+from cluster.requests.charging cimport charge_silence
 from cluster.requests.known_values cimport offer_value, take_offered
 from cluster.requests.request cimport database_in
 from cluster.storage.replica cimport COLD, TAKEN, handed_over
@@ -321,6 +322,7 @@ cdef class Reads(Course):
         cdef int i
         if not loading:
             return             # given up meanwhile
+        charge_silence(self.roster, request)
         request.loading = 0
         if is_blocked:
             request.tally.lose(1 << request.plan.mine)
@@ -511,6 +513,7 @@ cdef class Reads(Course):
         quorum first."""
         cdef Read request = <Read>any_request
         cdef uint32_t asked = request.asked
+        charge_silence(self.roster, request)
         if request.state == UNDER_LEASE:
             self.ask_others(request)
             request.hedged |= request.asked & ~asked

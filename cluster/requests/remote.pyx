@@ -24,6 +24,7 @@ cimport cython
 from cluster.bus.headers cimport ReplyHeader, clear_header, take_header
 from cluster.bus.results cimport DECLINED, FAILED, MOVED, NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
 from cluster.bus.transfer cimport transfer_ms
+from cluster.bus.waits cimport ending_waits
 from cluster.bus.wire cimport (
     APPLIED, DEFINITE, EXECUTE, IS_FAILURE, NOT_BEGUN, PLAIN, REPLY, STALE, WORKING, Header, make_frame,
     zero,
@@ -412,6 +413,8 @@ cdef class RemoteCommands(Course):
         cdef ReplyHeader header
         clear_header(&header)
         header.request, header.sent_hlc, header.status = request_id, self.clock.last, status
+        if ending_waits() != NULL:
+            header.longest_wait = ending_waits().longest[0]
         if error is not None:
             failure = as_failure(error)
             header.flags = IS_FAILURE | (DEFINITE if failure.definite else 0)

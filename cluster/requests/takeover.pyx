@@ -23,6 +23,7 @@ Sources: Attiya, Bar-Noy and Dolev, "Sharing Memory Robustly in Message-Passing 
 from functools import partial
 
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
+from cluster.requests.charging cimport charge_probe
 from cluster.requests.reads cimport Read, lend
 from cluster.requests.request cimport Request, Sink
 from cluster.requests.successors cimport end_with_successor
@@ -160,6 +161,7 @@ cdef class Probe(WritersOwnSink):
         cdef Row row
         if request is None:
             return 0
+        charge_probe(self.course.roster, request, read)
         self.has_met_newer = read.result == SUCCESS and read.found and (
             (read.hlc, read.actor) > (request.hlc, request.actor))
         if self.has_met_newer:

@@ -19,6 +19,7 @@ from functools import partial
 
 from cluster.bus.headers cimport WriteHeader, clear_header, take_header
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, SUCCESS
+from cluster.bus.waits cimport FOR_DISK_READ, FOR_LOCK, begin_wait, end_wait
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, HINTED, MISSED, OUTCOME, SOLE, STRICT, SUPERSEDED,
     TOMBSTONE, WRITE, Frame, Header, bundle_body, complaint_in, make_frame,
@@ -29,6 +30,7 @@ from cluster.leases.bypasses cimport BYPASSED, Bypasses
 from cluster.leases.coverage cimport AT_HOLDER, has_all
 from cluster.leases.grants cimport VETO
 from cluster.quorum.tally cimport Tally
+from cluster.requests.charging cimport charge_silence
 from cluster.requests.lease_waits cimport hold_ack, release_acks
 from cluster.requests.request cimport Sink, database_in
 from cluster.requests.write cimport (
@@ -277,6 +279,7 @@ cdef class Writes(Course):
                 answer = self.apply_changes(request)
             if answer == COLD and request.state != BLOCKED:
                 self.env.when_loaded(partial(self.go_on, request))
+                begin_wait(&request.deadline.waits, self.env, FOR_DISK_READ)
         except (StoreError, DamagedState) as error:
             request.tally.refuse(bit)
             request.text = str(error)
@@ -288,6 +291,7 @@ cdef class Writes(Course):
         if answer == STAGED and request.owner != SENDERS_STAMP:
             # Another replica may have the write. If the staged command fails, the next leader may read it.
             self.env.call_later(STAGED_LOOK_MS, partial(self.go_on, request))
+            begin_wait(&request.deadline.waits, self.env, FOR_LOCK)
             answer = COLD
         if answer == COLD:
             request.enter(BLOCKED, self.env)
@@ -310,6 +314,7 @@ cdef class Writes(Course):
     def go_on(self, Write request):
         """The blocks are there that it waited for, or a staged command may have been decided."""
         if request.state == BLOCKED:       # and was not given up meanwhile
+            end_wait(&request.deadline.waits, self.env)
             request.enter(STORING, self.env)
             if request.result == OPEN:
                 self.send_round(request)
@@ -467,6 +472,7 @@ cdef class Writes(Course):
     def judge_again(self, Write request):
         if request.result == OPEN and request.state == STORING and request.course is self and (
                 request.tally.older):
+            charge_silence(self.roster, request)
             self.judge(request)
 
     cdef object give_up(self, Request request):

@@ -36,7 +36,9 @@ from cluster.errors import DiskFull, NeedsDisk, Stalled, StoreError, WriteRefuse
 from cluster.quorum.levels import BadLevel
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from resp_kv.commands.call cimport DONE, MUST_WAIT, SHORT_REPLY_BYTES, check_written
-from resp_kv.commands.row cimport NO_KEYS, SCAN, SCRIPT
+from resp_kv.commands.row cimport EXEC, NO_KEYS, SCAN, SCRIPT
+from resp_kv.dispatch.felt_time cimport (
+    begin_timed_wait, end_command, end_timed_wait, first_key_of, forget_waits, note_cold_wait)
 from resp_kv.dispatch.lookahead cimport prefetch_pipeline
 from resp_kv.dispatch.replicated cimport (
     NO_TURN, NOT_YET, SMALL_COMMAND_BYTES, note_turn, start_at_replicas, take_turn)
@@ -115,6 +117,7 @@ cdef class Connection(Session):
         self.may_wait = True
         node.users.welcome(self)
         self.meter, self.atomicity = node.meter, node.atomicity
+        self.slow_calls = node.slow_calls
         self.use_pipeline(node.new_pipeline(self))
 
     # -- bytes in -----------------------------------------------------------------------------
@@ -336,9 +339,7 @@ cdef class Connection(Session):
         if self.retries:
             self.retries = 0
             self.keyspace.shared.synchronous = False
-        if self.traffic.slow_usec >= 0 and nsec >= <uint64_t>self.traffic.slow_usec * 1000:
-            self.node.note_slow(
-                row, nsec // 1000, self.arguments() if args is None else args, self)
+        end_command(self, row, args, nsec // 1000)
         return 1
 
     def use_pipeline(self, Pipeline pipeline):
@@ -353,6 +354,7 @@ cdef class Connection(Session):
         cdef Py_ssize_t size = 0
         cdef int turn = NO_TURN
         cdef bint ran = False
+        cdef list logged = args            # its words for the slow log
         if self.cold:
             return self.wait(WAIT_DISK)
         if self.queued and self.node.waiting.answer(self) is not None:
@@ -381,6 +383,8 @@ cdef class Connection(Session):
                             return self.wait(WAIT_LARGE)
                 self.last_row = row        # CLIENT LIST shows itself
                 ran = True
+                if row.route == EXEC and self.current_transaction is not None:
+                    logged = args + first_key_of(self.current_transaction)
                 value = self.node.router.start(self, row, args) if needs_router(self, row) else LOCAL
                 if value is STARTED:
                     if turn != NO_TURN:
@@ -389,7 +393,7 @@ cdef class Connection(Session):
                         self.reply_mode = "on"
                     if self.tracked:
                         self.node.observers.command_ended(self, row)
-                    return self.took(row, args)
+                    return self.took(row, logged)
                 if value is WAIT or (
                         self.replies.count and value is not HERE and type(self.replies.last) is not Barrier):
                     return self.wait_for_replies()
@@ -400,7 +404,7 @@ cdef class Connection(Session):
                 self.queued = True
                 return self.wait(WAIT_KEYS)
             if (row.is_generator and value is not QUEUED) or type(value) is GeneratorType:     # as EXEC may
-                self.generator, self.generator_row, self.generator_args = value, row, args
+                self.generator, self.generator_row, self.generator_args = value, row, logged
                 self.generator_nsec = 0
                 return self.step_generator()
             self.reply.encode(value if row.is_write or is_short(value) else check_reply(self, row, value))
@@ -423,7 +427,7 @@ cdef class Connection(Session):
         if not ran:             # refused, or queued: EXEC counts it when it runs
             self.last_row = row
             return self.settle(None, before, mode, args)
-        return self.settle(row, before, mode, args)
+        return self.settle(row, before, mode, logged)
 
     cdef object run_here(self, Command row, list args):
         """Return the reply value of a command, or NO_REPLY if its body has written the reply already."""
@@ -468,6 +472,7 @@ cdef class Connection(Session):
         if row is not None:
             return self.took(row, args)
         self.traffic.turn_ns = monotonic_ns()
+        forget_waits(self)
         return 1
 
     def may_write(self, Command row):
@@ -551,13 +556,18 @@ cdef class Connection(Session):
     cdef int wait(self, int reason) except -1:
         self.waiting = WAIT_OUTPUT if self.cold and self.owes_enough(self.out) else reason
         self.retries += self.waiting == WAIT_DISK
-        return 0
+        return begin_timed_wait(self)
+
+    def inherit_waits(self):
+        """Its paused command has waited for the job or request that is ending."""
+        end_timed_wait(self, True)
 
     cdef int defer(self, Command row) except -1:
         """Leave the place of the read under way in the line of replies, and go on with the next command."""
         cdef ColdRead read = ColdRead.__new__(ColdRead)
         read.args, read.row, read.answer = self.arguments(), row, ReplyBuffer()
         read.answer.resp3 = self.out.resp3
+        read.began_ms = self.node.monotonic_ms
         self.replies.add(read)
         self.cold += 1
         return 1
@@ -586,6 +596,7 @@ cdef class Connection(Session):
                 read.done_with = True
             if read.done_with:
                 self.cold, held = self.cold - 1, held + read.answer.size
+                note_cold_wait(self, read.began_ms)
                 self.took(read.row)
         self.replies.drain()
         self.reply = self.out
@@ -612,6 +623,7 @@ cdef class Connection(Session):
                 "see the server's log"))
         self.generator_nsec += monotonic_ns() - began
         self.waiting = WAIT_REPLICAS if self.pause_ms < 0 else WAIT_TURN       # see UNTIL_WOKEN
+        begin_timed_wait(self)
         return 1
 
     cdef int finish_generator(self, object value) except -1:
@@ -649,6 +661,7 @@ cdef class Connection(Session):
         self.waiting = NOT_WAITING
         self.traffic.turn_ns = monotonic_ns()
         self.traffic.share_end_ns = self.traffic.turn_ns + self.traffic.share_ns
+        end_timed_wait(self, False)
         if self.retries > RETRIES_MAX:
             self.keyspace.shared.synchronous = True
         try:

@@ -60,7 +60,7 @@ def call(client, row, args):
     nsec = monotonic_ns() - began
     row.count(nsec)
     if 0 <= node.traffic.slow_usec <= nsec // 1000:
-        node.note_slow(row, nsec // 1000, args, client)
+        node.slow_calls.note_nested(client, row, args, nsec // 1000)
     node.traffic.commands += 1
     return value
 

@@ -89,7 +89,10 @@ class Reports:
         senders = senders_served(job, lines) if self.observers.expects_reports else []
         times = {int(line[1]): int(line[2]) for line in lines if line[0] == TIME}
         timed = job.commands_at(times) if times else {}
-        then(reply, error)
+        if timed:
+            self.end_timed(job, timed, times, partial(then, reply, error))
+        else:
+            then(reply, error)
         for position, (client, row, args) in timed.items():
             if client is not None and row.name != "flushdb":           # which may be a part of a FLUSHALL
                 self.node.note_time_at_leader(row, times[position], args, client)
@@ -106,6 +109,16 @@ class Reports:
             self.track(lines, clients)
             if reply is not None and not is_aborted:
                 self.check_reads_are_told(lines, senders)
+
+    def end_timed(self, job: Any, timed: dict[int, Any], times: dict[int, int],
+                  end: Callable[[], None]) -> None:
+        """End a job, so that the slow log knows how long its commands have run. Most get their entries with
+        their replies. Those inside a transaction, and blocking ones, get them here."""
+        runs = [(client, row, args, times[position] // 1000)
+                for position, (client, row, args) in timed.items() if client is not None]
+        for client, row, args, usec in self.node.slow_calls.end_job(runs, end):
+            if (job.is_transaction and row.name != "flushdb") or (row.blocks and job.row is not None):
+                self.node.note_slow_at_leader(row, usec, args, client)
 
     def show_postponed(self, lines: list[Line], senders: list[Any], watches: bool, is_aborted: bool) -> None:
         """Show the scripts of a job to MONITOR, each followed by the commands that it has called."""

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 SAMPLES_MAX = 160
 EVENTS_MAX = 64
+WAIT_PREFIX = "wait-"
 
 
 class Sample(NamedTuple):
@@ -49,6 +50,12 @@ class LatencyMonitor:
                 return
             self.events[event] = Event()
         self.events[event].note(self.clock.now_ms // 1000, int(ms))
+
+    def note_command(self, usec, waits):
+        """Note a slow command, and each of its waits as an event such as wait-replica."""
+        self.note("command", usec // 1000)
+        for wait in waits:
+            self.note(WAIT_PREFIX + wait.cause.name, wait.usec // 1000)
 
     def reset(self, names=None):
         """Forget these events, or all; returns how many there were."""

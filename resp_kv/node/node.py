@@ -21,7 +21,8 @@ from resp_kv.node.latency import LatencyMonitor
 from resp_kv.node.legacy import REDIS_VERSION_BEFORE_UPGRADE, is_upgraded
 from resp_kv.node.meter import Meter, Series
 from resp_kv.node.running import Running
-from resp_kv.node.slowlog import SlowLog
+from resp_kv.node.slow_calls import SlowCalls
+from resp_kv.node.slowlog import RECENT_ENTRIES, TRACE_USEC, SlowLog
 from resp_kv.node.stats import Stats
 from resp_kv.node.traffic import ALL_PAUSED, BUSY, RUNNING, WRITES_PAUSED, Traffic
 from resp_kv.node.waiting import Waiting
@@ -61,6 +62,7 @@ class Node(Running):
         self.meter = Meter() if config.get("metrics-port") or config.get("console-port") else None
         self.loop_lag = Series()        # how late each tick was
         self.slowlog = SlowLog(config)
+        self.slow_calls = SlowCalls(self)
         self.latency = LatencyMonitor(config, self)
         self.pause_until_ms, self.pause_mode = 0, None
         self.paused_at_ms = 0           # the time of day at which a pause began: expiry stands still there
@@ -92,6 +94,7 @@ class Node(Running):
         """Keep what the compiled path reads in step with CONFIG SET."""
         watched = {"slowlog-log-slower-than": self.set_slow_usec,
                    "latency-monitor-threshold": self.set_slow_usec,
+                   "slowlog-max-len": self.set_slow_burst,
                    "latency-tracking": self.set_tracking,
                    QUERY_LIMIT: self.set_query_limit,
                    "tracking-table-max-keys": self.observers.tracking.keep_at_most,
@@ -106,6 +109,9 @@ class Node(Running):
         threshold_usec = self.latency.threshold_ms * 1000
         limits = [limit for limit in (slow_usec, threshold_usec or -1) if limit >= 0]
         self.traffic.slow_usec = min([*limits, SLOW_USEC_MAX]) if limits else -1
+
+    def set_slow_burst(self, entries):
+        self.slow_calls.burst = max(entries, RECENT_ENTRIES)
 
     def set_tracking(self, tracking):
         self.traffic.tracking = tracking
@@ -254,17 +260,29 @@ class Node(Running):
         if self.has_busy_database and self.traffic.paused == RUNNING:
             self.traffic.paused = BUSY
 
-    def note_slow(self, row, usec, args, client):
-        """A command took at least `traffic.slow_usec`; called by the dispatcher."""
+    def note_slow(self, row, usec, args, client, run_usec=None, waits=(), level=0):
+        """A command took at least `traffic.slow_usec`: see slow_calls.pyx. Without a `run_usec`, all of that
+        was its execution."""
         slow_usec = self.config.get("slowlog-log-slower-than")
-        if 0 <= slow_usec <= usec and "skip_slowlog" not in row.flags:
-            self.slowlog.note(self.now_ms // 1000, usec, args, client)
-        self.latency.note("command", usec // 1000)
+        is_exec = row.name == "exec"
+        if (TRACE_USEC if is_exec else 0) <= slow_usec <= usec:
+            keys = args[1:] if is_exec else row.keys_of(list(args))
+            self.slowlog.note(self.now_ms // 1000, usec, args[:1] if is_exec else args, client,
+                              key=keys[0] if keys else None, level=level, run_usec=run_usec, waits=waits)
+        self.latency.note_command(usec, waits)
+
+    def prolong_slow(self, entry_id, usec, waits):
+        """The reply to a command that has an entry has then waited for the disk."""
+        self.latency.note_command(self.slowlog.prolong(entry_id, usec, waits), waits)
+
+    def note_slow_at_leader(self, row, usec, args, client):
+        """Note the execution of a command that has no reply of its own to be timed. With a low threshold it
+        has an entry already."""
+        if 0 <= self.traffic.slow_usec <= usec and not self.slowlog.add_run(usec, args, client):
+            line = client.pipeline
+            self.note_slow(row, usec, args, client,
+                           level=line.write_level if row.is_write else line.read_level)
 
     def note_time_at_leader(self, row, nsec, args, client):
         """Add the time that a client's command has taken in a job to the time that it took to send it."""
         row.nsec += nsec
-        usec = nsec // 1000
-        if 0 <= self.config.get("slowlog-log-slower-than") <= usec and "skip_slowlog" not in row.flags:
-            self.slowlog.note_or_prolong(self.now_ms // 1000, usec, args, client)
-        self.latency.note("command", usec // 1000)

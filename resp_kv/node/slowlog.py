@@ -1,10 +1,8 @@
-"""The latest slow commands, newest first. Only execution counts, not the time spent in queues.
+"""The latest slow commands of this node's clients, newest first, with their waits (docs/decisions/0087).
 
 Arguments are shortened as they come in, so that the log stays small whatever clients send: at most
 32 arguments of at most 128 bytes each, and the last one says how much is missing. Passwords do not
 come in at all: SLOWLOG GET is for many eyes.
-
-On a cluster it has the commands of this node's clients, with the time that they took wherever they ran.
 """
 
 from collections import deque
@@ -12,10 +10,13 @@ from itertools import islice
 from typing import NamedTuple
 
 from resp_kv.config.redaction import redacted
+from resp_kv.node.causes import EXECUTION, UNKNOWN, Wait
 
 ARGUMENTS_MAX = 32
 ARGUMENT_BYTES_MAX = 128
 RECENT_ENTRIES = 128
+TRACE_USEC = 1000          # a lower threshold asks for every command, and for no EXEC beside its commands
+SHOWN_SHARE = 10           # a part is not shown beside one that is so many times longer
 
 
 class SlowCall(NamedTuple):
@@ -23,6 +24,26 @@ class SlowCall(NamedTuple):
     time_s: int
     usec: int
     args: list
+    addr: str
+    name: bytes
+    key: bytes | None
+    level: int             # 0: it involves no replicas
+    run_usec: int
+    waits: tuple[Wait, ...]
+
+    def parts(self) -> list[Wait]:
+        """Return where its time went, the longest part first."""
+        rest_usec = self.usec - self.run_usec - sum(wait.usec for wait in self.waits)
+        parts = [Wait(EXECUTION, "", self.run_usec), *self.waits]
+        if 2 * rest_usec > self.usec:
+            parts.append(Wait(UNKNOWN, "", rest_usec))
+        parts.sort(key=lambda part: -part.usec)
+        return parts[:1] + [part for part in parts[1:] if part.usec * SHOWN_SHARE > parts[0].usec]
+
+
+class FormerClient(NamedTuple):
+    """What an entry shows of a client that has left before its reply."""
+
     addr: str
     name: bytes
 
@@ -34,30 +55,39 @@ class SlowLog:
         self.config = config
         self.entries = deque()
         self.next_id = 0
-        self.prolonged = deque(maxlen=RECENT_ENTRIES)      # the ids of entries that have a leader's time
 
-    def note(self, ts, usec, args, client):
+    def note(self, ts, usec, args, client, *, key=None, level=0, run_usec=None, waits=()):
         """`ts` in seconds; `client` None for work that no client asked for."""
-        entry = SlowCall(self.next_id, int(ts), int(usec), shorten(redacted(args)),
+        if type(args) is ShortWords:
+            shown = list(redacted(args))
+        else:
+            shown, key = shorten(redacted(args)), key and shorten_word(key, len(key))
+        entry = SlowCall(self.next_id, int(ts), int(usec), shown,
                          client.addr if client is not None else "",
-                         (client.name if client is not None else b"") or b"")
+                         (client.name if client is not None else b"") or b"",
+                         key, level, int(usec) if run_usec is None else run_usec, waits)
         self.next_id += 1
         self.entries.appendleft(entry)
         self.trim()
 
-    def note_or_prolong(self, ts, usec, args, client):
-        """Note the time that a command took at its leader. With a low threshold it has an entry already, for
-        the time that it took to send it."""
-        shown, addr = shorten(redacted(args)), client.addr if client is not None else ""
-        found = [(at, entry) for at, entry in enumerate(islice(self.entries, RECENT_ENTRIES))
-                 if entry.addr == addr and entry.args == shown and entry.id not in self.prolonged]
-        if found:
-            at, entry = found[0]
-            self.entries[at] = entry._replace(usec=entry.usec + usec)
-            self.prolonged.append(entry.id)
-        else:
-            self.prolonged.append(self.next_id)
-            self.note(ts, usec, args, client)
+    def prolong(self, entry_id, usec, waits):
+        """Add waits to an entry, unless it is gone. Return its time."""
+        at = self.next_id - 1 - entry_id
+        if at < len(self.entries):
+            entry = self.entries[at]
+            usec += entry.usec
+            self.entries[at] = entry._replace(usec=usec, waits=entry.waits + waits)
+        return usec
+
+    def add_run(self, usec, args, client):
+        """Give a command's time at its leader to the entry that a trace has made when it was sent. Return
+        whether there is one."""
+        shown = shorten(redacted(args))
+        for at, entry in enumerate(islice(self.entries, RECENT_ENTRIES)):
+            if entry.usec == 0 and entry.addr == client.addr and entry.args == shown:
+                self.entries[at] = entry._replace(usec=usec, run_usec=usec)
+                return True
+        return False
 
     def trim(self):
         limit = self.config.get("slowlog-max-len")
@@ -68,12 +98,21 @@ class SlowLog:
         self.entries.clear()
 
 
+class ShortWords(list):
+    """The words of a command as the log shows them, made of the first of its `count` shortened words."""
+
+    def __init__(self, words, count):
+        super().__init__(words)
+        if count > ARGUMENTS_MAX:
+            self[-1] = b"... (%d more arguments)" % (count - ARGUMENTS_MAX + 1)
+
+
 def shorten(args):
-    kept = args if len(args) <= ARGUMENTS_MAX else args[:ARGUMENTS_MAX - 1]
-    shown = [argument if len(argument) <= ARGUMENT_BYTES_MAX else
-             argument[:ARGUMENT_BYTES_MAX]
-             + b"... (%d more bytes)" % (len(argument) - ARGUMENT_BYTES_MAX)
-             for argument in kept]
-    if len(kept) < len(args):
-        shown.append(b"... (%d more arguments)" % (len(args) - len(kept)))
-    return shown
+    return list(ShortWords([shorten_word(word, len(word)) for word in args[:ARGUMENTS_MAX]], len(args)))
+
+
+def shorten_word(start, size):
+    """Return what is shown of a word of `size` bytes that begins with `start`."""
+    if size <= ARGUMENT_BYTES_MAX:
+        return start
+    return start[:ARGUMENT_BYTES_MAX] + b"... (%d more bytes)" % (size - ARGUMENT_BYTES_MAX)

@@ -10,7 +10,9 @@ more start, since each might wait for a time-out of its own.
 
 cimport cython
 from cluster.atomic.task cimport Levels
+from cluster.bus.deadline cimport Waits
 from cluster.bus.results cimport SUCCESS
+from cluster.bus.waits cimport end_wait, swap_ending
 from cluster.placement.keys cimport DATABASE_AT
 from cluster.requests.coordinator cimport Coordinator
 from cluster.requests.reads cimport Read, lend
@@ -110,6 +112,7 @@ cdef class ScatteredCommand:
     cdef Py_ssize_t started, ended, running_bytes, reply_bytes, reply_bytes_max
     cdef Py_ssize_t parts_max, part_bytes_max
     cdef uint64_t steady_ms                # when the parts that start now began to
+    cdef Waits waits
 
     def __init__(self, router, Job job, list stored, then):
         self.router, self.job, self.stored, self.then = router, job, stored, then
@@ -125,6 +128,7 @@ cdef class ScatteredCommand:
                 self.coordinator.roster, (<bytes>stored[0])[DATABASE_AT],
                 OVERWRITES if self.sets_values else READS_KEY, job.levels.read, job.levels.write,
                 job.levels.flags) != ORDERED
+        self.waits.noted_ms = self.coordinator.env.monotonic_ms
         self.divide()
 
     cdef int divide(self) except -1:
@@ -223,6 +227,7 @@ cdef class ScatteredCommand:
 
     cdef int take(self, Part part, bytes reply, error) except -1:
         self.ended, self.running_bytes = self.ended + 1, self.running_bytes - part.size
+        end_wait(&self.waits, self.coordinator.env)
         if error is None and not part.is_plain:
             error = failure_in(reply)
         if error is None:
@@ -250,7 +255,11 @@ cdef class ScatteredCommand:
         elif self.job.row.is_write and self.has_succeeded_in_part:
             error = partly_done(error, "keys of other slots were written")
         self.parts = []
-        self.then(reply, error)
+        cdef Waits* outer = swap_ending(&self.waits)
+        try:
+            self.then(reply, error)
+        finally:
+            swap_ending(outer)
         return 0
 
     cdef bytes joined(self):

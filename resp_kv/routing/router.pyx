@@ -85,6 +85,7 @@ class Router:
         pipeline = Pipeline(self.coordinator, node.traffic, client, client.replies, self.shared,
                             node.note_replica_error)
         pipeline.batches = self.batches
+        pipeline.slow_calls = node.slow_calls
         self.redirects.prepare(client, pipeline)
         return pipeline
 

@@ -312,6 +312,7 @@ class SplitTransaction:
             if pending is None or self.client.closed:
                 self.router.coordinator.env.call_later(0, partial(next, self.generator, None))
             else:
+                self.client.inherit_waits()
                 pending.resolve(b"")       # wakes the connection
 
         try:

@@ -23,6 +23,7 @@ from resp_kv.cli.running.layouts import for_layout
 from resp_kv.cli.running.mixed_use import of_mixed_use
 from resp_kv.cli.running.one_redis import SETTINGS, of_whole_databases, whole_databases
 from resp_kv.cli.running.placement import for_partitions, of_placement
+from resp_kv.cli.running.slow_commands import by_cause, lines_about_slow_commands, slow_commands_of
 from resp_kv.cli.running.status import ASK_S, ATTENTION, complaints, look
 from resp_kv.cli.running.upgrade import next_step
 from resp_kv.cli.running.users import of_users
@@ -82,10 +83,12 @@ def doctor(at, password, as_json):
     answering = len(nodes)
     if as_json:
         print(json.dumps({"healthy": not findings, "nodes": answering, "findings": findings,
-                          "recommendations": recommendations}))
+                          "recommendations": recommendations, "slow_commands": by_cause(nodes)}))
     else:
         for finding in findings:
             say(f"! {finding}")
+        for line in lines_about_slow_commands(nodes):
+            say(line)
         for recommendation in recommendations:
             say(f"recommended: {recommendation}")
         say(f"checked this machine and {answering} node{'s' * (answering != 1)}: "
@@ -133,9 +136,10 @@ def about(address, info, password):
         seconds, micros = node.ask("TIME")
         half_ms = (time.time() * 1000 - asked_ms) / 2
         facts = access.access_to(node, info)
+        slow_commands = slow_commands_of(node, int(seconds))
     return {"address": address, "settings": settings, "version": info["resp_kv_version"],
             "memory_warnings": info.get("memory_warnings", ""), "has_crossed_slots": has_crossed_slots,
-            "clients_max": int(info["maxclients"]), "half_ms": half_ms,
+            "clients_max": int(info["maxclients"]), "half_ms": half_ms, "slow_commands": slow_commands,
             "ahead_ms": int(seconds) * 1000 + int(micros) / 1000 - asked_ms - half_ms, **facts}
 
 

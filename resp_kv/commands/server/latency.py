@@ -6,6 +6,7 @@ from resp_kv.commands.help import help_command
 from resp_kv.commands.server.introspection import every_row, row_named
 from resp_kv.commands.table import arg, command, container
 from resp_kv.errors import CommandError
+from resp_kv.node.causes import REMEDIES
 from resp_kv.resp.values import Verbatim
 
 container("latency", group="server", since="2.8.13", complexity="Depends on subcommand.",
@@ -17,7 +18,7 @@ REPORTED = ("nondeterministic_output", "request_policy:all_nodes", "response_pol
 EVENT = [arg("event", "string")]
 BAR_COLUMNS = 60
 ADVICE = {
-    "command": "Commands themselves took long: SLOWLOG GET names them.",
+    "command": "Clients waited long for replies: SLOWLOG EXPLAIN says why.",
     "turn": "A turn of the event loop took long: see section Loop of INFO.",
     "fsync": "The disk was slow to sync: `appendfsync everysec` keeps clients from waiting for it.",
     "flush": "Moving the memtable to disk took long: a larger memtable-bytes makes it rarer.",
@@ -67,19 +68,36 @@ def graph(client, args):
 @latency_command("latency|doctor", arity=2, tips=REPORTED,
                  summary="Says in words what took long and what may help.")
 def doctor(client, args):
-    monitor = client.node.latency
+    lines = [*about_slow_commands(client.node), *about_events(client.node.latency)]
+    return Verbatim("\n".join(lines) + "\n")
+
+
+def about_slow_commands(node):
+    """Yield the slow log by cause. It shows no word of a command, since its user may lack SLOWLOG."""
+    by_cause = {}
+    for entry in node.slowlog.entries:
+        by_cause.setdefault(entry.parts()[0]._replace(usec=0), []).append(entry)
+    for main, entries in sorted(by_cause.items(), key=lambda item: -max(one.usec for one in item[1])):
+        yield (f"Slow commands that waited for {main.phrase}: {len(entries)}, "
+               f"{max(one.usec for one in entries) // 1000} ms at worst, the last "
+               f"{max(0, node.now_ms // 1000 - entries[0].time_s)} s ago. "
+               f"{REMEDIES.get(main.cause.name, '')}").rstrip()
+    if node.slow_calls.left_out:
+        yield f"So many commands were slow that the slow log has left out {node.slow_calls.left_out}."
+    yield ("SLOWLOG EXPLAIN shows each with its key, its level and its waits." if by_cause
+           else "The slow log of this node is empty.")
+
+
+def about_events(monitor):
     if monitor.threshold_ms == 0:
-        return Verbatim(
-            "Latency monitoring is off. CONFIG SET latency-monitor-threshold <milliseconds> "
-            "turns it on.\n")
+        yield "Latency monitoring is off. CONFIG SET latency-monitor-threshold <milliseconds> turns it on."
+        return
     if not monitor.events:
-        return Verbatim(f"No event took {monitor.threshold_ms} ms or longer so far.\n")
-    lines = []
+        yield f"No event took {monitor.threshold_ms} ms or longer so far."
     for name, event in monitor.events.items():
         times = [sample.ms for sample in event.samples]
-        lines.append(f"{name}: {len(times)} samples, {sum(times) / len(times):.0f} ms on average, "
-                     f"{event.max_ms} ms at worst. {ADVICE.get(name, '')}".rstrip())
-    return Verbatim("\n".join(lines) + "\n")
+        yield (f"{name}: {len(times)} samples, {sum(times) / len(times):.0f} ms on average, "
+               f"{event.max_ms} ms at worst. {ADVICE.get(name, '')}").rstrip()
 
 
 @latency_command(

@@ -17,9 +17,12 @@ from cluster.atomic.spanning cimport SpanningExecution
 from cluster.atomic.task cimport Levels
 from cluster.atomic.unlogged cimport UnloggedExecution
 from cluster.atomic.view cimport View
-from cluster.bus.deadline cimport new_deadline
+from cluster.bus.deadline cimport Waits, new_deadline
 from cluster.bus.results cimport DECLINED, MOVED, SUCCESS
 from cluster.bus.roster cimport Roster, is_logged_level
+from cluster.bus.waits cimport (
+    FOR_DISK_READ, FOR_ELECTION, FOR_REPLICA, THIS_NODE, add_wait, begin_wait, end_wait, subject_of,
+    swap_ending)
 from cluster.bus.wire cimport PLAIN, REPEATED, SHA_ONLY
 from cluster.placement.keys cimport DATABASE_AT, PREFIX_BYTES, SLOTS, WHOLE
 from cluster.requests.remote cimport ForwardedJob
@@ -29,6 +32,7 @@ from libc.stdint cimport uint64_t
 from resp_kv.commands.messages.report cimport deliver, deliver_apart
 from resp_kv.commands.row cimport WATCH
 from resp_kv.commands.scripts.cache cimport Pins, new_pins
+from resp_kv.node.blocking_reads cimport blocked_ns
 from resp_kv.node.running cimport Running
 from resp_kv.resp.buffered cimport SMALL_BUFFER_BYTES
 from resp_kv.resp.encoding cimport encoded_reply, is_reply
@@ -44,6 +48,7 @@ from cluster.quorum.levels import ALL, EACH_QUORUM, LOCAL, QUORUM, deleting_read
 from cluster.quorum.outcome import (
     GIVEN_UP, HALTED, LEADER_CHANGES, MOVED_ON, NO_LEADER, NOT_MERGEABLE, directive_of, of_command, of_level)
 from cluster.standing.handover import DISK_FAILED
+from resp_kv.commands.messages import report
 from resp_kv.resp.encoding import elements_of
 from resp_kv.resp.held import HeldBytes
 from resp_kv.resp.values import Encoded
@@ -121,7 +126,12 @@ cdef class RoutedJob(Task):
     cdef int answer(self, bytes reply, error) except -1:
         self.note_answered()
         self.return_ticket()
-        return deliver(self.node, self.job, reply, error, self.then)
+        end_wait(&self.deadline.waits, self.coordinator.env)
+        cdef Waits* outer = swap_ending(&self.deadline.waits)
+        try:
+            return deliver(self.node, self.job, reply, error, self.then)
+        finally:
+            swap_ending(outer)
 
     cdef int answer_with_report(self, list lines, bytes reply) except -1:
         self.note_answered()
@@ -205,6 +215,7 @@ cdef class RoutedJob(Task):
         if error is not None and error.is_lost:
             error = with_remark(error, self.level_and_limit(request.timeout_ms))
         if error is not None and (wait_ms := self.left_until_cut_off_ms(request, error)):
+            self.deadline.waits.awaited = subject_of(FOR_REPLICA, self.member)
             self.coordinator.env.call_later(wait_ms, partial(self.recovered, None, error))
             return 0
         return self.answer(reply, error)
@@ -261,6 +272,8 @@ cdef class RoutedJob(Task):
                    for partition, key in self.receipt_keys(self.coordinator.roster.me, self.ticket).items()}
         for query in queries.values():
             query.is_all_blind = self.is_plain()           # like the job, it avoids a busy node
+        if not self.coordinator.roster.is_responsive(self.member):     # only its successor can answer
+            begin_wait(&self.deadline.waits, self.coordinator.env, FOR_ELECTION)
         Recovery(self.router, job, queries, request.text, self.recovered, self.run_again).start(
             request.expires_ms, self.deadline)
         return True
@@ -272,6 +285,8 @@ cdef class RoutedJob(Task):
         return False
 
     def may_retry(self, error, bint has_time):
+        if error in (LEADER_CHANGES, NO_LEADER):
+            begin_wait(&self.deadline.waits, self.coordinator.env, FOR_ELECTION)
         return self.deadline.may_retry(self.coordinator.roster, self.plan, self.job.level(), error, has_time)
 
     def try_again(self):
@@ -407,11 +422,14 @@ cdef class RoutedJob(Task):
 
     cdef object run_job(self, View view):
         cdef Running running = self.node
+        cdef uint64_t blocked_before_ns = blocked_ns()
         running.is_running_job = True
         try:
             return self.job.run(self.node, view)
         finally:
             running.is_running_job = False
+            if blocked_ns() != blocked_before_ns and report.REPORTS_TIMES:
+                charge_reads(&self.deadline.waits, (blocked_ns() - blocked_before_ns) // 1_000_000)
 
     cpdef list further_reads(self):
         cdef list keys = self.job.further_reads(self.node)
@@ -546,6 +564,12 @@ cdef class ReplySink(Sink):
     cdef int done(self, Request request) except -1:
         self.then(*outcome_of(request))
         return 0
+
+
+cdef void charge_reads(Waits* waits, uint64_t ms) noexcept:
+    """A run has read from the disk itself, while the clock of the turn stood still."""
+    add_wait(waits, subject_of(FOR_DISK_READ, THIS_NODE), ms)
+    waits.noted_ms += ms
 
 
 cdef Execution new_execution(bint is_logged, bint spans):

@@ -22,27 +22,30 @@ from collections import deque
 
 cimport cython
 from cluster.atomic.task cimport Levels
-from cluster.bus.deadline cimport Deadline, new_deadline
+from cluster.bus.deadline cimport Deadline, Waits, new_deadline
 from cluster.bus.roster cimport Roster
 from cluster.placement.keys cimport DATABASE_AT
+from libc.stdint cimport uint64_t
 from libc.string cimport memchr, memcmp
 from resp_kv.commands.row cimport (
     BLOCKING, BY_SHA, KEYS, ONE_KEY, QUICK, SCATTER, SCRIPT, SORT, TWO_DATABASES, VERSIONED)
 from resp_kv.commands.scripts.cache cimport Pins, new_pins
+from resp_kv.node.slow_calls cimport SlowCalls
 from resp_kv.resp.encoding cimport behind_reply, write_command
 from resp_kv.resp.parser cimport Parser
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.routing.execute.batch_job cimport BatchJob, make_batch_job
-from resp_kv.routing.execute.command_keys cimport is_in_whole
+from resp_kv.routing.execute.command_keys cimport is_in_whole, known_row
 from resp_kv.routing.execute.job cimport may_have_effects
 from resp_kv.routing.pipeline.pipeline cimport PendingReply, first_of
 from resp_kv.routing.pipeline.reply_queue cimport Reply
+from resp_kv.routing.pipeline.slow_replies cimport all_waits, felt_usec, was_slow
 from resp_kv.routing.route cimport PLAIN_WRITE, kind_of_job
 
 from cluster.quorum.failure import Cause, as_failure, with_remark
 from cluster.quorum.outcome import of_level
 from resp_kv.errors import CommandError
-from resp_kv.resp.encoding import elements_of
+from resp_kv.resp.encoding import decoded_commands, elements_of
 from resp_kv.routing.execute.batch_job import WRITES_TOO_MUCH
 from resp_kv.routing.pipeline.failures import commands_in, count_failures
 
@@ -111,6 +114,7 @@ cdef class Batch:
     cdef Roster roster
     cdef Levels levels
     cdef Deadline deadline             # once it has left
+    cdef Deadline earlier              # that of the batch which it was a part of, or None
     cdef int db, resp
     cdef ReplyBuffer text              # while commands are added
     cdef bytes final_text              # from then on
@@ -179,6 +183,8 @@ cdef class Batch:
         if self.deadline is None:
             self.deadline = new_deadline(self.roster, self.levels.write_timeout_ms,
                                          self.levels.read_timeout_ms)
+        if self.earlier is not None:
+            self.deadline.waits.longest = self.earlier.waits.longest
         job.batch, job.deadline = self, self.deadline
         then = then or self.ended
         try:
@@ -224,6 +230,7 @@ cdef class Batch:
 
     def ended(self, bytes reply, error):
         cdef PendingReply pending
+        cdef Py_ssize_t text_at = 0
         self.pass_turn()
         if error is None and reply.startswith(b"*"):
             return self.answer(reply)
@@ -232,7 +239,15 @@ cdef class Batch:
         if not self.retry(as_failure(error)):
             error = self.with_both_levels(as_failure(error))
             for pending in self.replies:
+                self.note_if_slow(pending, text_at)
+                text_at += pending.text_bytes
                 pending.resolve(None, error)
+
+    cdef inline int note_if_slow(self, PendingReply pending, Py_ssize_t text_at) except -1:
+        if was_slow(pending) and not pending.done_with:
+            note_batched(pending, self.clients[pending.pipeline], <const char*>self.final_text + text_at,
+                         &self.deadline.waits, self.levels)
+        return 0
 
     cdef object with_both_levels(self, error):
         """A batch fails for one level, but some of its commands may need only the other one."""
@@ -276,6 +291,7 @@ cdef class Batch:
         if has_error or (pending.traits & IS_TRANSACTION and has_failed_element(start, at)):
             count_failures(self.router.node, self.whole_text()[text_at:text_at + pending.text_bytes],
                            replies)
+        self.note_if_slow(pending, text_at)
         pending.resolve(replies)
         return at
 
@@ -402,6 +418,7 @@ cdef class Batch:
             if part is None:
                 part = parts[label] = new_batch(self.router, self.roster, self.db, self.resp, self.levels)
                 part.script_texts = self.script_texts
+                part.earlier = self.deadline or self.earlier
                 part.pins = self.pins
             part.clients[pending.pipeline] = self.clients[pending.pipeline]
             part.text.raw(<char*>text + at, pending.text_bytes)
@@ -571,6 +588,27 @@ cdef bint has_room_for_replies(Pipeline pipeline) except -1:
         unsent += len((<PendingReply>reply).value or (<PendingReply>reply).held or b"")
         reply = reply.later
     return unsent <= unsent_bytes_max or unsent <= pipeline.traffic.unsent_bytes_max
+
+
+cdef int note_batched(PendingReply pending, client, const char* text, const Waits* waits, levels) except -1:
+    """Note the slow commands, or the transaction, of one reply of a batch. Their words begin at `text`."""
+    cdef SlowCalls calls = pending.pipeline.slow_calls
+    cdef const char* end = text + pending.text_bytes
+    cdef const char* start
+    cdef uint64_t usec = felt_usec(pending)
+    cdef int number
+    for number in range(pending.commands):
+        if not calls.admits(usec, pending.pipeline.coordinator.env.monotonic_ms):
+            calls.left_out += pending.commands - number - 1
+            break
+        start, text = text, behind_reply(text, end)
+        args = decoded_commands(start[:text - start])[0][0]
+        if args[0] == b"multi":
+            args = pending.args
+        row = calls.node.commands[b"exec"] if args is pending.args else known_row(args)
+        level = pending.level if number == 0 else levels.write if row.is_write else levels.read
+        calls.note_routed(client, row, args, usec, all_waits(pending, waits), level)
+    return 0
 
 
 cdef bint has_failed_element(const char* at, const char* end) noexcept:

@@ -42,6 +42,7 @@ from resp_kv.commands.versions.version_bodies cimport (
 from resp_kv.node.meter cimport NO_LEVEL, CommandMeter
 from resp_kv.node.traffic cimport monotonic_ns
 from resp_kv.resp.buffered cimport SMALL_BUFFER_BYTES
+from resp_kv.routing.pipeline.slow_replies cimport note_single, was_slow
 
 from cluster.errors import StoreError, WrongType
 from cluster.quorum import levels as level_codes
@@ -49,6 +50,7 @@ from cluster.quorum.failure import as_failure
 from cluster.quorum.outcome import with_own_limit
 from cluster.versions.state import DamagedState
 from resp_kv.commands.reply_limit import ReplyTooLarge
+from resp_kv.node.slowlog import FormerClient
 from resp_kv.resp.held import HeldBytes
 from resp_kv.routing.access cimport READS_KEYS, READS_VERSIONS
 from resp_kv.routing.pipeline.faults import error_line
@@ -166,6 +168,9 @@ cdef class PendingReply(Reply):
         if self.done_with:
             return 0
         self.done_with = True
+        if self.use != JOINED_USE and was_slow(self):
+            note_single(self)
+        self.args = self.written = None
         pipeline.release(self)
         self.end_turn()
         pipeline.window = min(pipeline.window + 1, TICKETS_MAX)
@@ -250,6 +255,8 @@ cdef class Pipeline:
     def close(self):
         """The connection is gone: nobody waits for these replies."""
         self.closed = True
+        if self.owner is not None and (self.busy or self.alone):
+            self.former_owner = FormerClient(self.owner.addr, self.owner.name)
         self.owner = None
 
     def fail_newest(self, error):
@@ -357,7 +364,9 @@ cdef class Pipeline:
         if not self.take(pending, stored):
             return self.hold_back(stored)
         self.note_write(stored, self.write_level)
-        self.coordinator.write(stored, PyBytes_FromStringAndSize(value, value_bytes), deadline_ms,
+        cdef bytes written = PyBytes_FromStringAndSize(value, value_bytes)
+        pending.written = written
+        self.coordinator.write(stored, written, deadline_ms,
                                False, self.write_level, self.write_timeout_ms, self.flags, pending)
         return BEGUN
 
@@ -410,7 +419,7 @@ cdef class Pipeline:
         if self.replies.count:
             return None
         cdef PendingReply pending = pending_reply(self, AS_BYTES, ALONE_USE, silent)
-        self.alone = True
+        self.alone = self.has_started = True
         self.replies.add(pending)
         return pending
 
@@ -432,7 +441,7 @@ cdef class Pipeline:
         elif self.replies.count >= self.window or (
                 batch is not self.only_batch and not self.may_join(batch, keys, touches_others)):
             return None
-        self.is_batching = True
+        self.is_batching = self.has_started = True
         cdef PendingReply pending = pending_reply(self, AS_BYTES, JOINED_USE, silent)
         pending.batch, pending.keys = batch, keys
         self.coordinator.roster.commands += 1
@@ -455,6 +464,7 @@ cdef class Pipeline:
             return False
         self.coordinator.roster.commands += 1
         self.coordinator.roster.logged_commands += 1
+        self.has_started = True
         return True
 
     cdef PendingReply split(self, PendingReply pending, int commands, Py_ssize_t text_bytes):
@@ -462,6 +472,7 @@ cdef class Pipeline:
         cdef PendingReply first = pending_reply(self, AS_BYTES, JOINED_USE, False)
         first.batch, first.keys, first.traits = pending.batch, pending.keys, pending.traits
         first.commands, first.text_bytes = commands, text_bytes
+        first.waits, first.start_usec, first.level = pending.waits, pending.start_usec, pending.level
         pending.commands, pending.text_bytes = pending.commands - commands, pending.text_bytes - text_bytes
         self.writing += 1
         self.replies.insert(first, pending)
@@ -571,6 +582,7 @@ cdef class Pipeline:
             else:
                 return 0
         pending.keys = key
+        self.has_started = True
         self.coordinator.roster.commands += 1
         self.coordinator.roster.logged_commands += pending.use == SOLE_USE
         self.writing += pending.use != READ_USE
@@ -624,7 +636,7 @@ cdef class Pipeline:
         cdef PendingReply pending = <PendingReply>last if type(last) is PendingReply else None
         cdef int level = self.write_level if command.writes else 1 if readonly else self.read_level
         if self.named_level:
-            level, self.named_level = self.named_level, NO_LEVEL
+            level = self.named_level
         if pending is None or pending.series is not None:
             return command.at(level if row.first_key or row.movable_keys else NO_LEVEL).note(nsec, error)
         pending.series, pending.began_ns = command.at(level), self.traffic.turn_ns - nsec

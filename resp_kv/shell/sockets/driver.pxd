@@ -1,6 +1,7 @@
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from resp_kv.commands.index cimport CommandIndex
 from resp_kv.dispatch.connection cimport Connection
+from resp_kv.dispatch.unsent cimport UnsentCommands
 from resp_kv.shell.sockets.epoll cimport epoll_event
 from resp_kv.shell.sockets.links cimport Links
 from resp_kv.shell.storage.brake cimport Brake
@@ -20,6 +21,7 @@ cdef class Driver(Links):
     cdef readonly object listeners
     cdef readonly Brake brake
     cdef CommandIndex index
+    cdef UnsentCommands unsent
     cdef epoll_event[EVENTS_MAX] events
     cdef readonly list touched
     cdef list disk_waiters, room_waiters, pause_waiters, turn_waiters

@@ -27,9 +27,11 @@ reason the input of a connection that is closing is read and dropped until its l
 import logging
 from collections import deque
 
+from cluster.bus.waits cimport FOR_LOG_WRITE, FOR_THROTTLE, STALL_NS_MIN, note_stall
 from cluster.versions.hlc cimport Clock
 from libc.errno cimport errno as c_errno
 from libc.stdlib cimport free, malloc
+from resp_kv.dispatch.felt_time cimport await_cause
 from resp_kv.dispatch.session cimport (
     MOVED_MARK, WAIT_DISK, WAIT_KEYS, WAIT_LARGE, WAIT_OUTPUT, WAIT_PAUSE, WAIT_REPLICAS, WAIT_ROOM,
     WAIT_SHARE,
@@ -76,6 +78,7 @@ cdef class Driver(Links):
         self.node, self.store, self.clock, self.traffic = node, store, clock, traffic
         self.engine, self.index, self.loop, self.background = store.engine, index, loop, background
         self.connections = {}
+        self.unsent = node.slow_calls.unsent = UnsentCommands(node.slow_calls)
         self.listeners = Listeners(self, node, loop)
         self.use_sleepers(Sleepers(loop))
         self.brake = Brake(store, loop, self.resume_writers)
@@ -155,6 +158,7 @@ cdef class Driver(Links):
         """Read the clocks for a batch."""
         self.traffic.turn_ns = self.read_clocks()
         self.traffic.share_ns = self.share_ns
+        self.unsent.keeps_all = self.sync_always
         return 0
 
     cdef int serve(self, int fd, uint32_t events) except -1:
@@ -259,6 +263,7 @@ cdef class Driver(Links):
         if (self.sync_always and self.engine.written_position > self.engine.synced_position
                 and self.engine.refused is None):
             held = True        # (a poisoned log is never synced, and takes no writes: reads go on)
+        self.unsent.end_batch(self.engine.written_position if held else 0)
         touched, self.touched = self.touched, []
         for connection in touched:
             connection.listed = False
@@ -307,6 +312,7 @@ cdef class Driver(Links):
     cdef int commit(self) except -1:
         """Write the log of this turn, and tell the coordinator what became of its own writes."""
         self.set_off()
+        cdef uint64_t began_ns = monotonic_ns() if self.engine.dirty() else 0
         try:
             self.store.commit()
         except Exception as error:
@@ -314,9 +320,17 @@ cdef class Driver(Links):
             if self.coordinator is not None:
                 self.coordinator.commits.commit_failed(str(error))
             return 0
+        if began_ns and monotonic_ns() >= began_ns + STALL_NS_MIN:
+            self.note_slow_commit(began_ns)
         if self.coordinator is not None:
             self.coordinator.commits.committed(self.engine.written_position, self.engine.synced_position)
         return 0
+
+    def note_slow_commit(self, uint64_t began_ns):
+        """The disk has held up the loop, and with it all commands that are under way."""
+        cdef uint64_t now_ns = self.read_clocks()
+        self.unsent.write_usec += (now_ns - began_ns) // 1000
+        note_stall(self.environment, FOR_LOG_WRITE, began_ns // 1_000_000, now_ns // 1_000_000)
 
     cdef int commit_failed(self, str reason) except -1:
         """The log could not be written: whoever wrote in this batch learns that the outcome is open.
@@ -448,6 +462,8 @@ cdef class Driver(Links):
         if connection.waiting == WAIT_DISK:
             self.disk_waiters.append(connection)
         elif connection.waiting == WAIT_ROOM:
+            if self.store.braked or self.brake.holds_large:
+                await_cause(connection, FOR_THROTTLE)
             self.room_waiters.append(connection)
             self.background.step_soon()
         elif connection.waiting in (WAIT_REPLICAS, WAIT_OUTPUT, WAIT_KEYS, WAIT_LARGE):
@@ -582,6 +598,9 @@ cdef class Driver(Links):
     def synced(self):
         """The log is synced further: send the replies that waited for it."""
         cdef Stream stream
+        if self.coordinator is not None and self.coordinator.commits.waits_for_sync:
+            self.read_clocks()
+        self.unsent.synced(self.engine.synced_position)
         waiters, self.sync_waiters = self.sync_waiters, []
         for owner in waiters:
             stream = owner.stream

@@ -14,6 +14,7 @@ so for another data centre: the writes that need one take turns instead (routing
 
 import logging
 
+from cluster.bus.waits cimport note_busy_turn
 from cluster.bus.wire cimport Frame, take_frame
 from libc.errno cimport errno as c_errno
 from resp_kv.shell.sockets.epoll cimport (
@@ -118,7 +119,7 @@ cdef class Links(Turns):
             return self.touch_link(link) if link.unsent_bytes else 0       # a handshake may be done
         if count <= 0:
             return self.end_link(link, "the connection ended")
-        self.read_clocks()
+        note_busy_turn(self.environment, self.turn_began + self.waited_ns, self.read_clocks())
         link.drops_writes = drops_writes(self, link)
         try:
             link.receive(self.buffer, count, self.coordinator)

@@ -1,6 +1,7 @@
 """What time it is in a turn of the event loop, and how long turns are busy: the base of what serves them
 (links.pyx, driver.pyx)."""
 
+from cluster.bus.waits cimport FOR_LOOP, note_busy_turn, note_stall
 from posix.time cimport CLOCK_REALTIME, CLOCK_THREAD_CPUTIME_ID, clock_gettime, timespec
 from resp_kv.node.traffic cimport monotonic_ns
 
@@ -35,6 +36,7 @@ cdef class Turns:
         if self.environment is not None:
             self.environment.monotonic_ms = monotonic // 1000000
         if self.told_monotonic_ms >= before_ms + PAUSE_MS_MIN and self.after_pause is not None:
+            note_stall(self.environment, FOR_LOOP, before_ms, self.told_monotonic_ms)
             self.after_pause(self.told_monotonic_ms - before_ms)
         if self.has_stalled:
             self.has_stalled = False
@@ -52,6 +54,7 @@ cdef class Turns:
 
     cdef int note_turn(self, uint64_t now) except -1:
         """A turn ends now: count it, by the time it was busy."""
+        note_busy_turn(self.environment, self.turn_began + self.waited_ns, now)
         return self.count_turn((now - self.turn_began - self.waited_ns) // 1000)
 
     cdef int count_turn(self, uint64_t usec) except -1:

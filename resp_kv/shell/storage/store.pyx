@@ -20,6 +20,8 @@ from engine.log.patch cimport Bytes, Excerpt, Patch, base_bytes_min, open_patch,
 from engine.memory.nodes cimport prefix_of
 from engine.staging cimport lend
 from libc.stdint cimport uint32_t, uint64_t
+from resp_kv.node.blocking_reads cimport note_blocking_read
+from resp_kv.node.traffic cimport monotonic_ns
 from resp_kv.shell.counting.changes cimport note_key
 from resp_kv.shell.expiry.scan cimport is_user_key
 from resp_kv.shell.storage.rows cimport give_row
@@ -340,7 +342,9 @@ cdef class EngineStore(Store):
     def load(self):
         work = self.take_work()
         if work is not None:
+            began_ns = monotonic_ns()
             work.run(True)
+            note_blocking_read(began_ns)
             self.install(work)
             self.is_retrying = True
 

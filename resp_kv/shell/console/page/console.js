@@ -4,6 +4,7 @@ import { ask, fieldsOf, refusal, request } from "./asking.js";
 import { lookAtDeadData } from "./dead_data.js";
 import { lookAtKey } from "./key.js";
 import { age, at, counted, drawn, duration, figure, fill, made, printable, size, timeUnit, whole, write } from "./showing.js";
+import { lookAtSlowCommands } from "./slow.js";
 
 const COLOURS = ["#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00", "#f0e442", "#999999"];
 const SECOND = 1000;
@@ -314,16 +315,12 @@ function showMoves(topology) {
 }
 
 async function lookAtTheRest() {
-  const [hints, partitions, slow, clients] = await ask([
-    ["KV.HINTS"], ["KV.PARTITIONS"], ["SLOWLOG", "GET", "10"], ["CLIENT", "LIST"]]);
+  const [hints, partitions, clients] = await ask([["KV.HINTS"], ["KV.PARTITIONS"], ["CLIENT", "LIST"]]);
   fill(at("hints"), ["hints for", "writes", "size"], (hints.value ?? []).filter((row) => row.count).map((row) =>
     [row.address ?? row.member ?? row.id, `${row.count}`, size(row.bytes ?? 0)]),
   refusal(hints) ?? "No hints are waiting.");
   showProofs(partitions.value ?? []);
   if (refusal(partitions)) write(at("proofs"), partitions.error);
-  fill(at("slow"), ["when", "took", "command", "client"], (slow.value ?? []).map(([, time, usec, words, client]) =>
-    [new Date(time * SECOND).toLocaleTimeString(), `${(usec / SECOND).toFixed(1)} ms`, words.join(" ").slice(0, 120), client]),
-  slow.error ?? "None.");
   const rows = (clients.value ?? "").split("\n").filter(Boolean).map((line) =>
     Object.fromEntries(line.split(" ").map((pair) => [pair.slice(0, pair.indexOf("=")), pair.slice(pair.indexOf("=") + 1)])));
   fill(at("clients"), ["address", "name", "user", "connected", "last command", "database"], rows.slice(0, 50).map((row) =>
@@ -363,3 +360,4 @@ forEver(lookAtNodes, 2 * SECOND);
 forEver(lookAtLoad, 2 * SECOND);
 forEver(lookAtDeadData, 5 * SECOND);
 forEver(lookAtTheRest, 5 * SECOND);
+forEver(lookAtSlowCommands, 5 * SECOND);

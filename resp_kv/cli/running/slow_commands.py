@@ -1,0 +1,74 @@
+"""The recent slow commands of all nodes, for `resp-kv doctor`.
+
+They are no findings, and leave the exit code alone: among distant data centres every write may be one.
+"""
+
+from collections.abc import Iterator
+from typing import Any
+
+from resp_kv.cli.asking import NoAnswer
+from resp_kv.cli.failure import Failure
+from resp_kv.cli.output import escape
+
+RECENT_S = 3600
+ENTRIES_MAX = 128                  # of each node
+LINES_MAX = 10
+
+Entry = dict[str, Any]
+
+
+def slow_commands_of(node: Any, now_s: int) -> list[Entry] | None:
+    """Return the recent entries of a Connection's node, or None if the user may not see them. `now_s` is that
+    node's time. An older release has only SLOWLOG GET, and tells no causes. Raises NoAnswer."""
+    explained = ask_log(node, "EXPLAIN")
+    if explained is not None:
+        entries = [{name.decode(): as_text(value) for name, value in one.items()} for one in explained]
+    elif (plain := ask_log(node, "GET")) is not None:
+        entries = [dict(zip(("id", "time", "usec", "command", "client", "name"), as_text(one), strict=False))
+                   for one in plain]
+    else:
+        return None
+    return [{**entry, "at": node.address, "age_s": max(0, now_s - entry["time"])}
+            for entry in entries if now_s - entry["time"] <= RECENT_S]
+
+
+def ask_log(node: Any, subcommand: str) -> Any:
+    try:
+        return node.ask("SLOWLOG", subcommand, ENTRIES_MAX, raw=True)
+    except NoAnswer:
+        raise
+    except Failure:
+        return None
+
+
+def as_text(value: Any) -> Any:
+    if isinstance(value, list):
+        return [as_text(each) for each in value]
+    return value.decode(errors="backslashreplace") if isinstance(value, bytes) else value
+
+
+def by_cause(nodes: list[dict[str, Any]]) -> list[Entry]:
+    """Return the slowest command of each cause, with the `count` of that cause, the slowest first. Of its
+    words only the name is kept: reports of `doctor` are passed around, and should hold no values."""
+    groups: dict[str | None, list[Entry]] = {}
+    for node in nodes:
+        for entry in node["slow_commands"] or ():
+            groups.setdefault(entry.get("waited-for"), []).append(entry)
+    found = []
+    for entries in groups.values():
+        slowest = max(entries, key=lambda entry: entry["usec"])
+        found.append({**slowest, "command": slowest["command"][0].upper(), "count": len(entries)})
+    return sorted(found, key=lambda entry: -entry["usec"])
+
+
+def lines_about_slow_commands(nodes: list[dict[str, Any]]) -> Iterator[str]:
+    for entry in by_cause(nodes)[:LINES_MAX]:
+        count, cause = entry["count"], entry.get("waited-for")
+        key = "" if entry.get("key") is None else f' "{entry["key"]}"'
+        level = f" at {entry['level']}" if entry.get("level") else ""
+        yield escape(f"slow: {count} command{'s' * (count != 1)} "
+                     + (f"waited for {cause}" if cause else "took long")
+                     + f". The slowest was {entry['command']}{key}{level}: {entry['usec'] // 1000} ms "
+                     f"on {entry['at']}, {entry['age_s']} s ago")
+    if hidden := [node["address"] for node in nodes if node["slow_commands"] is None]:
+        yield f"slow commands were not read on {', '.join(hidden)}: this user may not run SLOWLOG"

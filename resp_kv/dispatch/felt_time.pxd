@@ -1,0 +1,137 @@
+"""A connection's part in timing its commands as their client feels them, for the slow log.
+
+A command's time begins when it is its turn in its connection. It does not count the wait for the client's
+earlier commands, which have their own entries, nor a wait that the client has asked for, as with BLPOP.
+"""
+
+from cluster.bus.waits cimport (
+    FOR_DISK_READ, FOR_FLUSH, FOR_PAUSE, FOR_REPLICA, FOR_THROTTLE, THIS_NODE, add_wait, ending_waits,
+    inherit, subject_of)
+from libc.stdint cimport int64_t, uint64_t
+from libc.string cimport memset
+from resp_kv.commands.connections.queue cimport Transaction
+from resp_kv.commands.row cimport EXEC, Command
+from resp_kv.dispatch.connection cimport Connection
+from resp_kv.dispatch.session cimport WAIT_DISK, WAIT_LARGE, WAIT_PAUSE, WAIT_REPLICAS, WAIT_ROOM
+from resp_kv.dispatch.unsent cimport UnsentCommands, wants
+from resp_kv.node.slow_calls cimport SlowCalls, is_slow, waited_usec
+from resp_kv.routing.pipeline.pipeline cimport JOINED_USE, PendingReply, Pipeline
+from resp_kv.routing.pipeline.slow_replies cimport keep_plain_words
+
+
+cdef inline int end_command(Connection c, Command row, list args, uint64_t run_usec) except -1:
+    """A command has run, or has left for its replicas. Without `args`, its words are in the parser."""
+    cdef uint64_t usec = run_usec + waited_usec(&c.waits) if c.waits.longest[0] else run_usec
+    cdef int64_t entry_id = -1
+    cdef int level = 0
+    if c.pipeline is not None:
+        level = take_level(c, row)
+        if c.pipeline.has_started and leave_to_reply(c, row, args, usec, level):
+            return forget_waits(c)
+    if is_slow(c.traffic, usec):
+        entry_id = note_slow_here(c, row, args, run_usec, level)
+        usec = usec if row.route != EXEC else 0            # its commands may have the entries
+    if not c.traffic.replicated and (<SlowCalls>c.slow_calls).unsent is not None and wants(
+            <UnsentCommands>(<SlowCalls>c.slow_calls).unsent, c, c.wrote):
+        (<UnsentCommands>(<SlowCalls>c.slow_calls).unsent).keep(c, row, args, usec, entry_id)
+    return forget_waits(c)
+
+
+cdef inline int take_level(Connection c, Command row) noexcept:
+    cdef int level = c.pipeline.named_level
+    if level:
+        c.pipeline.named_level = 0
+        return level
+    if row.is_write or row.route == EXEC:
+        return c.pipeline.write_level
+    return 1 if c.reads_one_replica else c.pipeline.read_level
+
+
+cdef inline bint leave_to_reply(Connection c, Command row, list args, uint64_t usec, int level) except -1:
+    """Let a command's PendingReply go on timing it. Return False if that has ended already."""
+    cdef Pipeline pipeline = c.pipeline
+    pipeline.has_started = False
+    if type(c.replies.last) is not PendingReply or c.replies.last.done_with:
+        return False
+    cdef PendingReply pending = <PendingReply>c.replies.last
+    if pending.level:                      # it is shared with earlier commands
+        return True
+    pending.waits, pending.start_usec, pending.level = c.waits, usec, level
+    pending.waits.noted_ms = pipeline.coordinator.env.monotonic_ms
+    if pending.use == JOINED_USE:
+        if row.route == EXEC:
+            pending.args = args
+    elif args is not None:
+        pending.args, pending.row = args, row
+    elif not keep_plain_words(pending, c.argv, c.argc):
+        pending.args = c.arguments()
+    return True
+
+
+cdef inline int64_t note_slow_here(Connection c, Command row, list args, uint64_t run_usec,
+                                   int level) except -2:
+    """Return the id of the command's entry, or -1 if it gets none."""
+    cdef SlowCalls calls = <SlowCalls>c.slow_calls
+    if not is_slow(c.traffic, run_usec) and not calls.admits(
+            run_usec + waited_usec(&c.waits), c.node.monotonic_ms):
+        return -1
+    cdef int64_t entry_id = c.node.slowlog.next_id
+    if not (c.traffic.replicated and (row.first_key or row.movable_keys or row.route == EXEC)):
+        level = 0
+    calls.note_local(c, row, c.arguments() if args is None else args, run_usec, c.waits, level)
+    return entry_id if c.node.slowlog.next_id != entry_id else -1
+
+
+cdef inline list first_key_of(Transaction transaction):
+    """Return a list of the first key among the commands that a transaction has in memory, or an empty one."""
+    cdef Command row
+    cdef list keys
+    for row, args in transaction.commands:
+        keys = row.keys_of(args)
+        if keys:
+            return keys[:1]
+    return []
+
+
+# -- its waits ------------------------------------------------------------------------------------
+
+cdef inline int begin_timed_wait(Connection c) except -1:
+    """The connection has begun to wait. Cold reads keep their own time."""
+    if c.waiting == WAIT_DISK and not c.cold:
+        await_cause(c, FOR_DISK_READ)
+    elif c.waiting == WAIT_ROOM:
+        await_cause(c, FOR_THROTTLE if c.traffic.slow_links else FOR_FLUSH)
+    elif c.waiting == WAIT_LARGE:
+        await_cause(c, FOR_THROTTLE)
+    elif c.waiting == WAIT_PAUSE:
+        await_cause(c, FOR_PAUSE)
+    elif c.waiting == WAIT_REPLICAS and c.generator is not None:
+        await_cause(c, FOR_REPLICA)
+    return 0
+
+
+cdef inline int await_cause(Connection c, int awaited) except -1:
+    c.waits.awaited = subject_of(awaited, THIS_NODE)
+    c.waits.noted_ms = c.node.monotonic_ms
+    return 0
+
+
+cdef inline int end_timed_wait(Connection c, bint inherits) except -1:
+    cdef uint64_t gap_ms
+    if c.waits.awaited:
+        gap_ms = max(<uint64_t>c.node.monotonic_ms, c.waits.noted_ms) - c.waits.noted_ms
+        if inherits and ending_waits() != NULL:
+            gap_ms = inherit(&c.waits, ending_waits(), gap_ms)
+        add_wait(&c.waits, c.waits.awaited, gap_ms)
+        c.waits.awaited = 0
+    return 0
+
+
+cdef inline int note_cold_wait(Connection c, uint64_t began_ms) except -1:
+    c.waits.awaited, c.waits.noted_ms = subject_of(FOR_DISK_READ, THIS_NODE), began_ms
+    return end_timed_wait(c, False)
+
+
+cdef inline int forget_waits(Connection c) noexcept:
+    memset(&c.waits, 0, sizeof(c.waits))
+    return 0

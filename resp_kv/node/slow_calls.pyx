@@ -1,0 +1,151 @@
+"""From the account of a slow command (cluster/bus/waits.pyx) to its entry in the slow log.
+
+An entry costs more than a command does, and under overload or at a distance every command is slow. So after
+a burst that would fill the log, commands that have waited are sampled. One that is clearly the slowest of its
+second always gets its entry. A threshold below a millisecond asks for a trace, and leaves nothing out.
+"""
+
+from cluster.bus.waits cimport (
+    FOR_DISK_READ, FOR_ELECTION, FOR_LOOP, FOR_REPLICA, THIS_NODE, add_wait, awaited_in, member_of_wait,
+    subject_of)
+from libc.stdint cimport uint32_t
+from resp_kv.node.blocking_reads cimport blocked_within_ns
+
+from resp_kv.node.causes import CAUSES, Wait
+from resp_kv.node.slowlog import TRACE_USEC
+
+cdef int SAMPLED_USEC_MIN = TRACE_USEC
+cdef enum:
+    SAMPLE_MS = 5                          # between two entries, once the burst is used up
+
+
+cdef class SlowCalls:
+    """The words of an EXEC are given with the first key of its transaction behind them. Its slow commands
+    have entries of their own, as in Redis, so it gets one only if it was slow without those."""
+
+    def __init__(self, node):
+        self.node, self.traffic = node, node.traffic
+
+    def reset(self):
+        self.left_out = self.spent = 0
+
+    cdef bint admits(self, uint64_t usec, uint64_t now_ms) noexcept:
+        """Return whether a slow command gets an entry."""
+        if self.traffic.slow_usec < SAMPLED_USEC_MIN:
+            return True
+        if now_ms >= self.spent_ms + SAMPLE_MS:
+            self.spent -= min(self.spent, (now_ms - self.spent_ms) // SAMPLE_MS)
+            self.spent_ms = now_ms
+        if now_ms // 1000 != self.worst_second:
+            self.worst_second, self.worst_usec = now_ms // 1000, 0
+        if self.spent < self.burst:
+            self.spent += 1
+        elif usec <= self.worst_usec + self.worst_usec // 8:
+            self.left_out += 1
+            return False
+        self.worst_usec = max(self.worst_usec, usec)
+        return True
+
+    # -- commands that have run at this node --------------------------------------------------
+
+    cdef int note_local(self, client, row, list args, uint64_t run_usec, Waits waits, int level) except -1:
+        """Note a command that has just run, after these waits."""
+        cdef uint64_t usec = run_usec + waited_usec(&waits)
+        cdef uint64_t read_ms = blocked_within_ns(1000 * run_usec) // 1_000_000
+        if row.name == "exec":
+            nested_usec, self.nested_usec = self.nested_usec, 0
+            if not is_slow(self.traffic, usec - min(usec, nested_usec)):
+                return 0
+        add_wait(&waits, subject_of(FOR_DISK_READ, THIS_NODE), read_ms)
+        self.node.note_slow(row, usec, args, client, run_usec - 1000 * read_ms, self.described(&waits), level)
+        return 0
+
+    def note_nested(self, client, row, list args, uint64_t usec):
+        """Note a command that has just run inside a transaction."""
+        self.nested_usec += usec
+        self.note_local(client, row, args, usec, Waits(0, [0, 0, 0], 0), 0)
+
+    # -- commands that replicas have answered -------------------------------------------------
+
+    def end_job(self, list runs, then):
+        """Call `then()`, which answers the commands of a job. `runs` has (client, row, args, usec) for those
+        whose time the leader has reported. Return the runs that have got no entry on the way."""
+        cdef dict by_client = {}
+        before = self.runs, self.ran_usec
+        self.runs, self.ran_usec = by_client, 0
+        for client, row, args, usec in runs:
+            by_client.setdefault(client, []).append((row, args, usec))
+            self.ran_usec += usec
+        try:
+            then()
+        finally:
+            self.runs, self.ran_usec = before
+        return [(client, *run) for client, own in by_client.items() for run in own]
+
+    cdef int note_routed(self, client, row, list args, uint64_t usec, Waits waits, int level) except -1:
+        cdef uint64_t run_usec = 0
+        if self.runs is not None:
+            if row.name == "exec" and not is_slow(self.traffic, usec - sum(
+                    [run[2] for run in self.runs.get(client, ()) if is_slow(self.traffic, run[2])])):
+                return 0
+            run_usec = self.take_run(client, row, args)
+            run_usec = discount_runs(&waits, self.ran_usec, run_usec)
+        self.node.note_slow(row, usec, args, client, run_usec, self.described(&waits), level)
+        return 0
+
+    cdef uint64_t take_run(self, client, row, list args) except? 0:
+        """Return for how long a command of the job that ends has run."""
+        cdef list own = self.runs.get(client, [])
+        if row.name == "exec":
+            return sum([run[2] for run in own])
+        for at, run in enumerate(own):
+            if run[1] == args:
+                return own.pop(at)[2]
+        return 0
+
+    cdef tuple described(self, const Waits* waits):
+        """Return the Wait objects of an account. A later release may tell of causes that this one lacks."""
+        cdef list found = []
+        cdef uint32_t wait
+        cdef int at
+        for at in range(WAITS_KEPT):
+            wait = waits.longest[at]
+            if awaited_in(wait) in CAUSES:
+                found.append(Wait(CAUSES[awaited_in(wait)], address_in(self.node, wait), 1000 * ms_in(wait)))
+        return tuple(found)
+
+
+cdef str address_in(node, uint32_t wait):
+    """Return the address of the member that a wait names, or "". An election is that of no one node."""
+    cdef int member = member_of_wait(wait)
+    if not node.traffic.replicated or node.router.coordinator is None or awaited_in(wait) == FOR_ELECTION:
+        return ""
+    roster = node.router.coordinator.roster
+    if member == THIS_NODE and awaited_in(wait) != FOR_REPLICA:
+        member = roster.me
+    return roster.name_of(member) if 0 <= member < len(roster.members) else ""
+
+
+cdef uint64_t discount_runs(Waits* waits, uint64_t all_usec, uint64_t own_usec) noexcept:
+    """The time for which a job has run looks like a wait for its leader. Take it out of the account, and
+    charge that of the job's other commands as such. Return the command's own time, without its reads."""
+    cdef Waits before = waits[0]
+    cdef uint64_t left_ms = all_usec // 1000, others_ms = (all_usec - own_usec) // 1000, ms
+    cdef int at, leader = THIS_NODE
+    cdef uint32_t wait
+    waits.longest = [0, 0, 0]
+    for at in range(WAITS_KEPT):
+        wait = before.longest[at]
+        ms = min(left_ms, ms_in(wait))
+        if awaited_in(wait) == FOR_DISK_READ:
+            own_usec -= min(own_usec, 1000 * ms)
+            others_ms -= min(others_ms, ms)
+            left_ms -= ms
+        elif ms and awaited_in(wait) in (FOR_REPLICA, FOR_LOOP):
+            if 2000 * ms > all_usec:
+                leader = member_of_wait(wait)
+            wait -= ms
+            left_ms -= ms
+        add_wait(waits, wait, ms_in(wait))
+    add_wait(waits, subject_of(FOR_LOOP, leader), others_ms)
+    return own_usec

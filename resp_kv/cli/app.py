@@ -102,7 +102,7 @@ def status(
 
 @app.command()
 def top(at: topology.At = topology.HERE, password: topology.Password = "", as_json: Json = False) -> None:
-    """Show the live load of all nodes and their most expensive commands, until Ctrl-C."""
+    """Show the live load of all nodes, their most expensive commands and hottest keys, until Ctrl-C."""
     tops.top(at, password, as_json)
 
 

@@ -36,9 +36,11 @@ from cluster.errors import DiskFull, NeedsDisk, Stalled, StoreError, WriteRefuse
 from cluster.quorum.levels import BadLevel
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from resp_kv.commands.call cimport DONE, MUST_WAIT, SHORT_REPLY_BYTES, check_written
+from resp_kv.commands.hot_keys.counter cimport command_bytes
 from resp_kv.commands.row cimport EXEC, NO_KEYS, SCAN, SCRIPT
 from resp_kv.dispatch.felt_time cimport (
     begin_timed_wait, end_command, end_timed_wait, first_key_of, forget_waits, note_cold_wait)
+from resp_kv.dispatch.key_counting cimport count_keys
 from resp_kv.dispatch.lookahead cimport prefetch_pipeline
 from resp_kv.dispatch.replicated cimport (
     NO_TURN, NOT_YET, SMALL_COMMAND_BYTES, note_turn, start_at_replicas, take_turn)
@@ -284,6 +286,8 @@ cdef class Connection(Session):
             if row.deferrable and self.cold < COLD_MAX and self.retries == 0:
                 return self.defer(row)
             return self.wait(WAIT_DISK)
+        if self.traffic.key_counter is not None:
+            count_keys(self, row, None, self.parser.used, before)
         if self.aside is not None:
             self.write_aside()
         if self.traffic.awaited and row.is_write and (not names_one_key(row) or (
@@ -387,6 +391,8 @@ cdef class Connection(Session):
                     logged = args + first_key_of(self.current_transaction)
                 value = self.node.router.start(self, row, args) if needs_router(self, row) else LOCAL
                 if value is STARTED:
+                    if self.traffic.key_counter is not None:
+                        count_keys(self, row, args, self.parser.used, before)
                     if turn != NO_TURN:
                         note_turn(self, turn, size)
                     if mode == "skip":
@@ -457,6 +463,8 @@ cdef class Connection(Session):
         if mode != "on" and self.current_reply_mode == mode and (
                 row is None or not row.name.endswith("subscribe")):      # (what these say are messages)
             self.reply.truncate(before)
+        if self.traffic.key_counter is not None and row is not None:
+            count_keys(self, row, args, self.parser.used, before)
         if mode == "skip":
             self.reply_mode = "on"
         if self.tracked:
@@ -595,6 +603,8 @@ cdef class Connection(Session):
                 self.fail(read.row, error.text)
                 read.done_with = True
             if read.done_with:
+                if self.traffic.key_counter is not None:
+                    count_keys(self, read.row, read.args, command_bytes(read.args), 0)
                 self.cold, held = self.cold - 1, held + read.answer.size
                 note_cold_wait(self, read.began_ms)
                 self.took(read.row)

@@ -59,6 +59,8 @@ def call(client, row, args):
         value = CommandError(error.text)
     nsec = monotonic_ns() - began
     row.count(nsec)
+    if node.traffic.key_counter is not None:
+        node.traffic.key_counter.note_in_transaction(client.db, row, args, nsec)
     if 0 <= node.traffic.slow_usec <= nsec // 1000:
         node.slow_calls.note_nested(client, row, args, nsec // 1000)
     node.traffic.commands += 1

@@ -19,6 +19,7 @@ from resp_kv.member.caching import Caching
 from resp_kv.member.expiry_votes import ExpiryVotes
 from resp_kv.member.heartbeats import Heartbeats
 from resp_kv.member.host import MemberHost
+from resp_kv.member.hot_keys import HotKeyCalls
 from resp_kv.member.interest.registrations import Registrations
 from resp_kv.member.interest.registry import Registry
 from resp_kv.member.log_use import LogUse
@@ -98,6 +99,7 @@ class LocalMember:
         self.register(RedirectedTracking(node, self.calls))
         self.register(Claims(self.router.redirects.masters))
         self.returns = self.register(Returns(node, self.cluster_node))
+        self.register(HotKeyCalls(node))
         self.tls_ports = self.register(SharedTlsPorts(node, self.calls))
         self.pressure = self.register(SharedPressure(self))
         self.heartbeats = self.register(Heartbeats(self))

@@ -88,6 +88,8 @@ class Node(Running):
         self.purged_hashes = EquivalentDots()
         self.scripts = None             # commands/scripts/scripts.pyx, from the first script on
         self.shelf = None               # the code that it keeps: commands/scripts/shelf.py
+        self.hot_key_run = None         # of HOTKEYS START: commands/hot_keys/run.py
+        self.hot_key_watches = {}       # of HOTKEYS TOP, by their metric: commands/hot_keys/watch.py
         self.follow_config()
 
     def follow_config(self):
@@ -131,6 +133,8 @@ class Node(Running):
             client.transaction.pins = None
         self.observers.leave(client)
         self.waiting.remove(client)
+        if self.traffic.key_counter is not None:
+            self.traffic.key_counter.transactions.pop(client, None)
 
     def new_pipeline(self, client):
         """A client's line of replies from replicas, None while there are none."""
@@ -286,3 +290,5 @@ class Node(Running):
     def note_time_at_leader(self, row, nsec, args, client):
         """Add the time that a client's command has taken in a job to the time that it took to send it."""
         row.nsec += nsec
+        if self.traffic.key_counter is not None:
+            self.traffic.key_counter.note_time(client.db, row, args, nsec)

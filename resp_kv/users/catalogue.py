@@ -15,10 +15,12 @@ ABSENT = frozenset(
     argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek arset
     client|capa client|import-source clusterscan cluster|cancelslotmigrations cluster|flushslot
     cluster|getslotmigrations cluster|migrateslots cluster|migration cluster|slot-stats cluster|syncslots
-    commandlog digest hotkeys increx script|show trimslots vadd vcard vdim vemb vgetattr vinfo vismember
+    commandlog digest increx script|show trimslots vadd vcard vdim vemb vgetattr vinfo vismember
     vlinks vrandmember vrange vrem vsetattr vsim xcfgset xidmprecord xnack
     """.split()
 )
+# These were ABSENT in a release, so stored rules may name any subcommand of theirs.
+ONCE_ABSENT = (b"hotkeys|",)
 MODULE_COMMANDS = (b"bf.", b"cf.", b"cms.", b"ft.", b"tdigest.", b"topk.", b"ts.")
 
 
@@ -49,7 +51,7 @@ class Catalogue:
         row = self.commands.get(command)
         if row is None:
             return command in ABSENT or command.startswith(MODULE_COMMANDS)
-        return name in ABSENT and subcommand not in row.subcommands
+        return (name in ABSENT or name.startswith(ONCE_ABSENT)) and subcommand not in row.subcommands
 
     def find(self, name):
         """The row of `get` or `config|get`. Raises RuleError."""

@@ -216,7 +216,7 @@ def test_sections_and_fields_of_info(links):
     real, ours = (lines_of(link.ask(b"INFO", b"everything")) for link in links)
     sections, own = ([line for line in lines if line[0] == "#"] for lines in (real, ours))
     assert [title for title in own if title in sections] == sections
-    assert set(own) - set(sections) == {"# Engine", "# Loop", "# Resp_kv"}
+    assert set(own) - set(sections) == {"# Hotkeys", "# Engine", "# Loop", "# Resp_kv"}
     wanted, given = (
         [line.split(":")[0] for line in lines[:end(lines)] if line[0] != "#"
          and not line.startswith(("cmdstat_", "latency_percentiles"))]

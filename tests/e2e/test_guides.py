@@ -10,7 +10,6 @@ import re
 import shutil
 import ssl
 import sys
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest.mock import patch
 
@@ -210,12 +209,11 @@ def test_monitor(guide, three):
     client = three[0].client()
     client.set("large", "x" * 5000)
     assert "large" in guide.run("--bigkeys") and "large" in guide.run("--memkeys")
-    guide.names |= {"--seconds 30": "--seconds 0.1", "timeout 10": "timeout 3"}
-    with ThreadPoolExecutor() as threads:
-        sample = threads.submit(guide.run_script, "MONITOR")
-        eventually(lambda: client.incr("hot") and sample.done())
-    assert sample.result().split()[1] == '"hot"'
-    guide.start("top", "commands/s")
+    guide.names |= {"--seconds 30": "--seconds 0.1"}
+    guide.run("HOTKEYS START")
+    eventually(lambda: client.incr("celebrity") and "celebrity" in guide.run("HOTKEYS TOP"))
+    assert "celebrity" in guide.run("HOTKEYS GET")
+    guide.start("top", "hot key")
     guide.run_the_rest()
 
 

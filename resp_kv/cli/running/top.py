@@ -1,4 +1,4 @@
-"""`resp-kv top`: what a cluster does just now: its nodes, and the commands that take most of their time.
+"""`resp-kv top`: what a cluster does just now: its nodes, its most expensive commands and its hottest keys.
 
 Servers count since they started; the difference of two looks is what happened in between.
 """
@@ -8,6 +8,7 @@ import time
 from typing import NamedTuple
 
 from resp_kv.cli.output import print_table
+from resp_kv.cli.running.hot_keys import ask_hot_keys, show_hot_keys
 from resp_kv.cli.running.status import SECTIONS, complaints, look, row_of, show
 
 EVERY_S = 1.0
@@ -32,17 +33,19 @@ def top(at, password, as_json):
     """Until Ctrl-C; with `as_json` one second. Raises Failure."""
     before, since = counts(look(at, password, ASKED).told), time.monotonic()
     while True:
-        time.sleep(EVERY_S)
+        hot = ask_hot_keys(at, password)           # the first answer takes a second
+        time.sleep(max(0.0, since + EVERY_S - time.monotonic()))
         sight = look(at, password, ASKED)
         now, until = counts(sight.told), time.monotonic()
         busy = rates(before, now, until - since)
         before, since = now, until
         if as_json:
             nodes = [row_of(sight, address) for address in sight.members]
-            print(json.dumps({"nodes": nodes, "commands": busy}))
+            print(json.dumps({"nodes": nodes, "commands": busy, "hot": hot}))
             return
         show(sight, list(complaints(sight)), clear=True)
         show_commands(busy[:COMMANDS_SHOWN])
+        show_hot_keys(hot)
 
 
 def counts(told):

@@ -24,8 +24,8 @@ SHARED_INTEGERS = 10_000        # Redis keeps one object for each of these numbe
 SHARED_REFERENCES = parsing.INT32_MAX
 HLC_LOGICAL_BITS = 16
 NO_FREQUENCIES = (
-    "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that "
-    "when switching between policies at runtime LRU and LFU data will take some time to adjust."
+    "ERR An LFU maxmemory policy is not selected, access frequency not tracked. resp-kv has no such policy: "
+    "find hot keys with HOTKEYS TOP, or with HOTKEYS START METRICS 2 CPU NET and then HOTKEYS GET."
 )
 
 container("object", acl_categories=("@slow",), group="generic", since="2.2.3",

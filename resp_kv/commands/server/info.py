@@ -11,10 +11,10 @@ SECTIONS = {
     section.__name__: section
     for section in (
         info_sections.server, info_sections.clients, info_sections.memory, info_sections.persistence,
-        info_sections.stats, info_sections.replication, info_sections.cpu, info_sections.modules,
-        info_sections.commandstats, info_sections.errorstats, info_sections.latencystats,
-        info_sections.cluster, info_sections.keyspace, info_sections.engine, info_sections.loop,
-        info_sections.resp_kv,
+        info_sections.stats, info_sections.replication, info_sections.cpu, info_sections.hotkeys,
+        info_sections.modules, info_sections.commandstats, info_sections.errorstats,
+        info_sections.latencystats, info_sections.cluster, info_sections.keyspace, info_sections.engine,
+        info_sections.loop, info_sections.resp_kv,
     )
 }
 COUNT_POLL_MS, COUNT_POLLS_MAX = 5, 200       # INFO waits a second at most for the keys to be counted

@@ -255,6 +255,12 @@ def cpu(node):
         ("sys_main_thread", loop_system), ("user_main_thread", loop_user))]
 
 
+def hotkeys(node):
+    run = node.hot_key_run
+    return [] if run is None else [("hotkeys-tracking-active", int(run.is_active)),
+                                   ("hotkeys-cmd-cpu-time", run.tally.counting_ns // 1_000_000)]
+
+
 def modules(node):
     return [("module", {"name": module["name"], "ver": module["ver"], "api": 1, "filters": 0, "usedby": "[]",
                         "using": "[]", "options": "[]"}) for module in modules_of(node)]

@@ -28,6 +28,7 @@ from libc.stdint cimport int64_t, uint8_t, uint32_t
 from libc.stdlib cimport free
 from libc.string cimport memcmp, memcpy
 from resp_kv.commands.call cimport MUST_WAIT, SHORT_REPLY_BYTES, check_written
+from resp_kv.commands.hot_keys.counter cimport KeyCounter
 from resp_kv.commands.index cimport CommandIndex
 from resp_kv.commands.row cimport BLIND, BY_SHA, CONDITIONAL, KEYLESS, ONE_KEY, SCRIPT
 from resp_kv.node.traffic cimport WRITES_OBSERVED
@@ -124,7 +125,7 @@ cdef class BatchJob(Job):
         cdef Py_ssize_t end = at + 1 + self.lines[at].queued, i
         if self.lines[at].row != NULL:
             self.run_command(context, &self.lines[at])
-            context.report.command_ended()
+            end_command(self, context, &self.lines[at])
             return end
         cdef ReplyBuffer out = context.reply
         cdef Py_ssize_t start = out.size, before, bytes_max = 0
@@ -134,7 +135,7 @@ cdef class BatchJob(Job):
             row, before = <Command>self.lines[i].row, out.size
             if not (bytes_max and "readonly" in row.flags):
                 self.run_command(context, &self.lines[i])
-            context.report.command_ended()
+            end_command(self, context, &self.lines[i])
             if not bytes_max and out.size - start > SHORT_REPLY_BYTES:
                 bytes_max = exceeded_limit(context, out.size - start)
             if bytes_max:
@@ -353,6 +354,14 @@ cdef class BatchJob(Job):
             is_script = line.row != NULL and (<Command>line.row).route == SCRIPT
             write_command(out, scripts().spelled_out(args) if is_script else args)
         return 0
+
+
+cdef inline int end_command(BatchJob job, CommandContext context, const Line* line) except -1:
+    if context.traffic.key_counter is not None:
+        (<KeyCounter>context.traffic.key_counter).note_in_job(
+            context.db, <Command>line.row, None, job.words + line.first_word, line.argc,
+            context.report.began_ns)
+    return context.report.command_ended()
 
 
 cdef bytes array_of(Py_ssize_t count, ReplyBuffer elements):

@@ -9,6 +9,7 @@ import secrets
 from array import array
 
 from cluster.atomic.keyspace_view cimport KeyspaceView, keyspace_view
+from resp_kv.commands.hot_keys.counter cimport KeyCounter
 from resp_kv.commands.row cimport SCRIPT
 
 from cluster.errors import StoreError, StoreFault
@@ -208,4 +209,7 @@ cdef class CommandContext(Call):
             return CommandError(error.text)
         finally:
             if self.report is not None:
+                if self.traffic.key_counter is not None:
+                    (<KeyCounter>self.traffic.key_counter).note_in_job(
+                        self.db, row, args, NULL, 0, self.report.began_ns)
                 self.report.command_ended()

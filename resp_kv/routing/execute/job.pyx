@@ -11,6 +11,7 @@ from cluster.placement.keys cimport PREFIX_BYTES, stored_key
 from cluster.storage.shared cimport Shared
 from libc.stdint cimport int64_t, uint64_t
 from posix.strings cimport strcasecmp
+from resp_kv.commands.hot_keys.counter cimport KeyCounter
 from resp_kv.commands.messages.report cimport begin_report
 from resp_kv.commands.row cimport (
     BLIND, BY_SHA, CONDITIONAL, DECIDES, FLUSH, SCRIPT, SORT, TWO_DATABASES, VERSIONED, WATCH)
@@ -270,6 +271,9 @@ cdef class Job:
         try:
             reply = context.run(self.row, self.args)
         finally:
+            if context.traffic.key_counter is not None:
+                (<KeyCounter>context.traffic.key_counter).note_in_job(
+                    context.db, self.row, self.args, NULL, 0, context.report.began_ns)
             context.report.command_ended()
         return reply if self.row.is_write or is_short(reply) else check_reply(context, self.row, reply)
 

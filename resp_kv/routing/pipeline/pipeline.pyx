@@ -42,6 +42,7 @@ from resp_kv.commands.versions.version_bodies cimport (
 from resp_kv.node.meter cimport NO_LEVEL, CommandMeter
 from resp_kv.node.traffic cimport monotonic_ns
 from resp_kv.resp.buffered cimport SMALL_BUFFER_BYTES
+from resp_kv.routing.pipeline.counted_replies cimport end_key_use
 from resp_kv.routing.pipeline.slow_replies cimport note_single, was_slow
 
 from cluster.errors import StoreError, WrongType
@@ -184,6 +185,8 @@ cdef class PendingReply(Reply):
             pipeline.note_error(self.value[1:-2].decode("utf-8", "surrogateescape"))
         if self.row is not None and is_error(self):
             self.row.failed_calls += 1
+        if self.key_use is not None:
+            end_key_use(self)
         if self.series is not None:
             self.measure()
         if self.value is not None and PyBytes_GET_SIZE(self.value) > SMALL_BUFFER_BYTES:
@@ -458,8 +461,8 @@ cdef class Pipeline:
 
     cdef bint extend(self, PendingReply pending) except -1:
         """Return whether the next command may share a PendingReply of its whole database, and count it. That
-        has to be the connection's last reply, and not to be timed."""
-        if pending is not self.replies.last or pending.series is not None or (
+        has to be the connection's last reply, and not to be timed or counted for its keys."""
+        if pending is not self.replies.last or pending.series is not None or pending.key_use is not None or (
                 pending.after is not None and pending.after.size) or pending.commands >= self.window:
             return False
         self.coordinator.roster.commands += 1

@@ -16,7 +16,7 @@ from tests.e2e.differential.episodes import (
 )
 from tests.e2e.differential.exceptions import Exchange, reason_for
 from tests.e2e.differential.other_commands import OWN_CONTEXT, Fetched, Soon
-from tests.e2e.differential.replies import essence, readers_of, wait_for_expiry
+from tests.e2e.differential.replies import essence, readers_of, wait_for_expiry, with_our_advice
 from tests.e2e.differential.report import Listing, how_to_repeat, report
 from tests.e2e.two_servers import Link
 
@@ -125,6 +125,8 @@ class Comparison:
             if name_of(words) != "kv.get":
                 return "done"
             return next(iter(value[1]), None) if server.is_ours else value
+        if name_of(words) == "object" and not server.is_ours:
+            reply = with_our_advice(reply)
         return essence(words, reply, link)
 
     def restored(self, payload):

@@ -92,6 +92,7 @@ NOT_GENERATED = {
     "It is about one server or connection, not about data. test_differential_server.py compares its form.":
         "acl auth client command config hello info lastsave latency lolwut memory module quit reset role "
         "slowlog time",
+    "It is about one server, not about data. test_hot_keys.py compares it.": "hotkeys",
     "It stops the server, or works on its files.":
         "bgrewriteaof bgsave kv.backup kv.restart save shutdown",
     "It is about the nodes of a cluster, which a single Redis does not have.":

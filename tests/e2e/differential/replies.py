@@ -4,6 +4,7 @@ leaves open: the order of a hash table, a random choice, a cursor, and the momen
 
 import time
 
+from resp_kv.commands.keys.objects import NO_FREQUENCIES
 from tests.e2e.differential.episodes import name_of
 from tests.e2e.differential.servers import as_dict
 from tests.e2e.server import eventually
@@ -31,6 +32,12 @@ def with_plain_zeros(words, reply):
     if not name_of(words).startswith(("z", "bz")):
         return reply
     return reply.replace(b",-0\r\n", b",0\r\n").replace(b"$2\r\n-0\r\n", b"$1\r\n0\r\n")
+
+
+def with_our_advice(reply):
+    """Return what we must answer where Redis refuses OBJECT FREQ: its first sentence, and then our own."""
+    return reply.replace(b"Please note that when switching between policies at runtime LRU and LFU data will "
+                         b"take some time to adjust.", NO_FREQUENCIES.partition(". ")[2].encode())
 
 
 def readers_of(link, key):

@@ -2,6 +2,7 @@
 
 import { ask, fieldsOf, refusal, request } from "./asking.js";
 import { lookAtDeadData } from "./dead_data.js";
+import { lookAtHotKeys } from "./hot.js";
 import { lookAtKey } from "./key.js";
 import { age, at, counted, drawn, duration, figure, fill, made, printable, size, timeUnit, whole, write } from "./showing.js";
 import { lookAtSlowCommands } from "./slow.js";
@@ -357,6 +358,7 @@ at("look").addEventListener("submit", (event) => {
   lookAtKey(at("key").value, +at("database").value);
 });
 forEver(lookAtNodes, 2 * SECOND);
+forEver(lookAtHotKeys, 2 * SECOND);
 forEver(lookAtLoad, 2 * SECOND);
 forEver(lookAtDeadData, 5 * SECOND);
 forEver(lookAtTheRest, 5 * SECOND);

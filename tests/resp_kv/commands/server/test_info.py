@@ -8,13 +8,13 @@ def titles(text):
 
 def test_default_sections(rig):
     assert titles(rig.run("INFO")) == [
-        "Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "CPU", "Modules",
+        "Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "CPU", "Hotkeys", "Modules",
         "Errorstats", "Cluster", "Keyspace"]
 
 
 def test_all_sections(rig):
     everything = [
-        "Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "CPU", "Modules",
+        "Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "CPU", "Hotkeys", "Modules",
         "Commandstats", "Errorstats", "Latencystats", "Cluster", "Keyspace", "Engine", "Loop",
         "Resp_kv"]
     assert titles(rig.run("INFO", "all")) == everything

@@ -1,0 +1,53 @@
+"""The hottest keys and partitions of all nodes, for `resp-kv top`."""
+
+from typing import Any
+
+from resp_kv.cli.asking import Connection
+from resp_kv.cli.failure import Failure
+from resp_kv.cli.output import escape, print_table, say
+
+ROWS_SHOWN = 5
+KEY_LETTERS_MAX = 60
+ANSWER_S = 10.0
+FIGURES = ("database", "partition", "share", "calls/s", "of a core", "bytes/s")
+
+
+def ask_hot_keys(at: str, password: str) -> dict[str, Any]:
+    """Return the reply of HOTKEYS TOP with printable texts, or {"error": why there is none}."""
+    try:
+        with Connection(at, password, ANSWER_S) as node:
+            return dict(as_text(node.ask("HOTKEYS", "TOP", "COUNT", ROWS_SHOWN, raw=True)))
+    except Failure as failure:
+        return {"error": str(failure)}
+
+
+def as_text(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {name.decode().replace("-", "_"): as_text(each) for name, each in value.items()}
+    if isinstance(value, list):
+        return [as_text(each) for each in value]
+    return escape(value) if isinstance(value, bytes) else value
+
+
+def show_hot_keys(hot: dict[str, Any]) -> None:
+    say()
+    if "error" in hot:
+        say(f"Hot keys are not shown: {hot['error']}")
+        return
+    rows = [(shortened(row["key"]), *cells_of(row)) for row in hot["keys"]]
+    print_table(("hot key", *FIGURES, "nodes"), rows, right=FIGURES)
+    say()
+    print_table((*FIGURES, "nodes"), map(cells_of, hot["partitions"]), right=FIGURES)
+    if hot["missing"]:
+        say(f"The clients of {', '.join(hot['missing'])} are not counted: "
+            "no answer, or a release before 0.5.0.")
+
+
+def shortened(key: str) -> str:
+    return key if len(key) <= KEY_LETTERS_MAX else f"{key[:KEY_LETTERS_MAX]} ..."
+
+
+def cells_of(row: dict[str, Any]) -> tuple[object, ...]:
+    return (row["database"], row["partition"], f"{row['share']:.1%}", f"{row['calls_per_second']:,.1f}",
+            f"{row['cpu_us_per_second'] / 1e6:.1%}", f"{row['net_bytes_per_second']:,.0f}",
+            " ".join(row["nodes"]))

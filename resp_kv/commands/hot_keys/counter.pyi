@@ -1,0 +1,6 @@
+from typing import Any
+
+from resp_kv.commands.hot_keys.tallies import Tally
+
+def attach(node: Any, tally: Tally) -> None: ...
+def detach(node: Any, tally: Tally) -> None: ...

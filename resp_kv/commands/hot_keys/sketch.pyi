@@ -1,0 +1,9 @@
+CALLS: int
+CPU: int
+NET: int
+NAMES_MAX: int
+
+class Sketch:
+    def __init__(self, metric: int) -> None: ...
+    def heaviest(self) -> list[tuple[int, bytes, list[int]]]: ...
+    def count(self, key: bytes, weight: int) -> None: ...

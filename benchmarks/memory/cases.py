@@ -28,7 +28,7 @@ import re
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from statistics import mean
 from typing import NamedTuple
@@ -162,7 +162,9 @@ def first_port_for(case: Case) -> int:
 
 
 @contextlib.contextmanager
-def running(case: Case, folders: list[Path], first_port: int) -> Iterator[list[Server]]:
+def running(case: Case, folders: list[Path], first_port: int,
+            of_first: Sequence[str] = ()) -> Iterator[list[Server]]:
+    """`of_first` are further directives for the first node."""
     directives = ["--maxmemory", f"{case.limit_mb}mb"] if case.given_by == AT_START else []
     shell = ["sh", "-c", f'ulimit -v {case.limit_mb << 10} && exec "$@"', "sh"] * (case.given_by == ULIMIT)
     if case.nodes > 1:
@@ -170,7 +172,8 @@ def running(case: Case, folders: list[Path], first_port: int) -> Iterator[list[S
         directives += ["--bind", "127.0.0.1", "--cluster-enabled", "yes", "--cluster-seeds", seeds, *PATIENT]
 
     def command(port: int, folder: str) -> list[str]:
-        return [*shell, *resp_kv(*directives, "--node-server", f"n{port - first_port}")(port, folder)]
+        own = of_first if port == first_port else ()
+        return [*shell, *resp_kv(*directives, *own, "--node-server", f"n{port - first_port}")(port, folder)]
 
     with contextlib.ExitStack() as started:
         servers = []

@@ -37,7 +37,7 @@ from cluster.quorum.levels import BadLevel
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from resp_kv.commands.call cimport DONE, MUST_WAIT, SHORT_REPLY_BYTES, check_written
 from resp_kv.commands.hot_keys.counter cimport command_bytes
-from resp_kv.commands.row cimport EXEC, NO_KEYS, SCAN, SCRIPT
+from resp_kv.commands.row cimport EXEC, NO_KEYS, SCRIPT
 from resp_kv.dispatch.felt_time cimport (
     begin_timed_wait, end_command, end_timed_wait, first_key_of, forget_waits, note_cold_wait)
 from resp_kv.dispatch.key_counting cimport count_keys
@@ -54,8 +54,8 @@ from resp_kv.node.traffic cimport (
 )
 from resp_kv.routing.execute.command_keys cimport names_one_key
 from resp_kv.routing.pipeline.reply_queue cimport ReplyQueue
-from resp_kv.resp.buffered cimport are_buffers_full
-from resp_kv.resp.parser cimport INCOMPLETE, Parser
+from resp_kv.resp.buffered cimport are_buffers_full, kept_bytes_max
+from resp_kv.resp.parser cimport FEW_WORDS, INCOMPLETE, Parser
 from resp_kv.resp.unread cimport Unread
 
 from resp_kv.commands.full_disk import has_room_for
@@ -78,7 +78,6 @@ cdef enum:
     COLD_MAX = 1024                   # cold reads of one connection under way
     RETRIES_MAX = 8                   # then a command reads synchronously: a cache too small
     LONG_PAUSE_MS = 100               # of a command that may never end: WAIT (routing/durability/)
-    UNREAD_KEPT = 64 * 1024
     DIRECT_BYTES_MAX = 20 << 20       # a longer command always writes through the overlay, which can spill
     # Of a client that has not said its password: bytes of an unfinished command, and of unread replies.
     STRANGER_QUERY_BYTES_MAX = 32 * 1024
@@ -141,7 +140,7 @@ cdef class Connection(Session):
                 self.run_unread()
         if self.cold and not self.waiting:
             self.waiting = WAIT_DISK
-        return self.stow() if are_buffers_full() else 0
+        return self.stow(kept_bytes_max()) if are_buffers_full() else 0
 
     cdef int save(self, const char* text, Py_ssize_t count) except -1:
         """Keep bytes for later; over the limit the connection closes."""
@@ -161,7 +160,7 @@ cdef class Connection(Session):
         self.close_for_its_queries()
         if is_stuck:
             self.node.host.call_later(0, self.kill)
-        return self.unread.use(self.unread.left(), 0)
+        return self.unread.use(self.unread.left())
 
     cdef int run_unread(self) except -1:
         """Run what has piled up, in stretches that may each hold the longest command."""
@@ -173,7 +172,7 @@ cdef class Connection(Session):
                 if self.parser.may_complete(count):
                     used = self.run(self.unread.open(count), count)
             finally:
-                self.unread.use(used, UNREAD_KEPT if self.parser.trusted else 0)
+                self.unread.use(used)
             if count == left or self.waiting or self.closing:
                 return 0
             if used == 0:
@@ -207,6 +206,9 @@ cdef class Connection(Session):
                 return at
             self.fail(None, "ERR " + str(error))
             self.closing = True
+        if self.parser.capacity > FEW_WORDS or self.parser.inline_words is not None:
+            self.parser.release()
+            self.argv, self.argc = self.parser.argv, 0
         return count if self.closing else at
 
     def peek_input(self, Py_ssize_t bytes_max):
@@ -217,7 +219,7 @@ cdef class Connection(Session):
         try:
             return PyBytes_FromStringAndSize(self.unread.open(count), count)
         finally:
-            self.unread.use(0, UNREAD_KEPT)
+            self.unread.use(0)
 
     cdef bint reads_ahead(self) noexcept:
         """Whether its input is taken in though none of it is run now. (Of one that waits for keys, or for
@@ -638,21 +640,20 @@ cdef class Connection(Session):
 
     cdef int finish_generator(self, object value) except -1:
         cdef Py_ssize_t before = self.reply.size
-        self.generator = None
+        cdef list args = self.generator_args
+        self.generator = self.generator_args = None
         self.waiting = NOT_WAITING
         if isinstance(value, CommandError):
             self.fail(self.generator_row, value.text)
         else:
             self.reply.encode(value)
-        return self.settle(
-            self.generator_row, before, self.current_reply_mode, self.generator_args)
+        return self.settle(self.generator_row, before, self.current_reply_mode, args)
 
     def mark_closed(self):
-        """Note that its socket has ended. A paused scan is dropped at once: it may hold a snapshot of the
-        engine, and the garbage collector seldom runs."""
+        """Note that its socket has ended. A paused command is dropped at once: it refers to the connection,
+        may hold a snapshot of the engine, and the garbage collector seldom runs."""
         self.closed = self.closing = True
-        if self.generator is not None and self.generator_row.route == SCAN:
-            self.generator = None
+        self.generator = None
 
     def resume_line(self):
         """Replies have come from replicas: write them, and go on if that was waited for."""
@@ -662,7 +663,7 @@ cdef class Connection(Session):
         if self.waiting == WAIT_REPLICAS or self.waiting == WAIT_LARGE:
             self.resume()
         elif are_buffers_full():
-            self.stow()
+            self.stow(kept_bytes_max())
 
     def resume(self):
         """What it waited for may have happened: go on where it stopped."""
@@ -688,7 +689,7 @@ cdef class Connection(Session):
         if not self.cold and not self.waiting:
             self.retries = 0
         if are_buffers_full():
-            self.stow()
+            self.stow(kept_bytes_max())
 
     # -- commands inside commands; keys that others wait for ----------------------------------
 
@@ -714,7 +715,7 @@ cdef class Connection(Session):
         try:
             self.run_unread()
             if are_buffers_full():
-                self.stow()
+                self.stow(kept_bytes_max())
         except Exception:                  # it is not known how much of its input has run
             log.exception("serving %s failed, its connection is closed", self)
             self.node.note_fault()
@@ -723,6 +724,7 @@ cdef class Connection(Session):
             self.node.current_client = others
             self.traffic.turn_ns, self.traffic.share_end_ns = turn_ns, share_end_ns
         self.roused = True
+        self.note_activity()
         if not self.told:
             self.told = True
             self.traffic.told.append(self)
@@ -748,6 +750,7 @@ cdef class Connection(Session):
 
     def feed(self, bytes text):
         """Take in bytes as if they had come from a socket (tests do)."""
+        self.note_activity()
         self.traffic.turn_ns = monotonic_ns()
         self.receive(PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
 

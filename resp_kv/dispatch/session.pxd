@@ -63,8 +63,14 @@ cdef class Session(Call):
     cdef public bint may_wait          # for keys: not inside a transaction
     cdef readonly bint queued          # it stands in node.waiting
     cdef public bint roused            # it went on while others had their turn: the driver has to look
+    cdef bint is_active                # it stands in ClientTotals.active
+    cdef int begin_activity(self) except -1
     cdef void regate(self) noexcept
     cdef bint may_pass(self, Command row) except -1
     cdef int write_aside(self) except -1
-    cdef int stow_replies(self) except -1
-    cdef int stow(self) except -1
+    cdef int stow_replies(self, Py_ssize_t kept_max) except -1
+    cdef int stow(self, Py_ssize_t kept_max) except -1
+
+    cdef inline int note_activity(self) except -1:
+        """Call it whenever its buffers or its state may change: see node/client_totals.py."""
+        return 0 if self.is_active else self.begin_activity()

@@ -3,9 +3,10 @@
 import logging
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
+from cpython.pyport cimport PY_SSIZE_T_MAX
 from resp_kv.commands.row cimport PLAIN_SET, SCRIPT
-from resp_kv.resp.buffered cimport SMALL_BUFFER_BYTES, are_buffers_full
-from resp_kv.resp.parser cimport Arg
+from resp_kv.resp.buffered cimport TINY_BUFFER_BYTES, are_buffers_full, kept_bytes_max
+from resp_kv.resp.parser cimport FEW_WORDS, Arg
 from resp_kv.routing.pipeline.reply_queue cimport Reply
 from resp_kv.users.rights cimport WRITE, allowed
 
@@ -15,6 +16,7 @@ log = logging.getLogger("resp_kv.driver")
 
 cdef enum:
     UNCHECKED_BYTES = 1 << 20          # so few unsent messages can wait for the periodic check
+    REPARSED_WORDS_MAX = 16 * 1024     # of a spooled command: parsing more after each read would be quadratic
 
 
 cdef class Barrier(Reply):
@@ -52,18 +54,6 @@ cdef class Session(Call):
                     "client-query-buffer-limit)", self.id, self.addr)
         self.node.stats.client_query_buffer_limit_disconnections += 1
         self.closing = True
-
-    cdef int stow(self) except -1:
-        """It is not being served now, and memory is short: see resp/buffered.pyx."""
-        self.unread.stow()
-        if self.current_transaction is not None:
-            self.current_transaction.stow()
-        return self.stow_replies()
-
-    cdef int stow_replies(self) except -1:
-        if self.out.stow(SMALL_BUFFER_BYTES):
-            self.mark = MOVED_MARK
-        return 0
 
     def kill(self):
         """Close now; the connection that is just running a command: after its reply."""
@@ -195,6 +185,63 @@ cdef class Session(Call):
     def multi_bytes(self):
         return 0 if self.current_transaction is None else self.current_transaction.bytes
 
+    # -- memory --------------------------------------------------------------------------------
+
+    @property
+    def argument_bytes(self):
+        return self.parser.capacity * sizeof(Arg) if self.parser.capacity > FEW_WORDS else 0
+
+    @property
+    def buffer_bytes(self):
+        """The memory of all its buffers, without what is spooled."""
+        cdef Py_ssize_t total = self.unread.capacity + self.out.capacity + self.argument_bytes
+        cdef Reply reply = self.replies.first
+        while reply is not None:
+            total += 0 if reply.after is None else reply.after.capacity
+            reply = reply.later
+        return total + (0 if self.current_transaction is None else self.current_transaction.memory_bytes)
+
+    @property
+    def holds_nothing(self):
+        """Whether it adds nothing to the totals of INFO but itself."""
+        return not (self.out.capacity or self.out.spooled or self.unread.left() or self.waiting or self.queued
+                    or self.replies.count or self.current_transaction is not None or self.watched
+                    or self.subscriptions is not None)
+
+    cdef int begin_activity(self) except -1:
+        self.is_active = True
+        if not self.closed:
+            self.node.client_totals.active[self] = None
+        return 0
+
+    def end_activity(self):
+        """Give back all memory that it can do without. Call it between batches."""
+        self.is_active = False
+        self.stow(PY_SSIZE_T_MAX)
+        if not self.subscriptions:
+            self.subscriptions = None
+        if self.pipeline is not None:
+            self.pipeline.trim()
+
+    def spool_buffers(self):
+        """Move its bytes out of memory, between batches."""
+        self.stow(TINY_BUFFER_BYTES)
+
+    cdef int stow(self, Py_ssize_t kept_max) except -1:
+        """It is not being served now. Shrink its buffers, and spool those with more than `kept_max` bytes."""
+        self.unread.stow(kept_max)
+        if self.unread.spooled and FEW_WORDS < self.parser.capacity <= REPARSED_WORDS_MAX:
+            self.parser.restart()
+            self.parser.release()
+        if self.current_transaction is not None:
+            self.current_transaction.stow(kept_max)
+        return self.stow_replies(kept_max)
+
+    cdef int stow_replies(self, Py_ssize_t kept_max) except -1:
+        if self.out.stow(kept_max):
+            self.mark = MOVED_MARK
+        return 0
+
     # -- messages, and waiting for keys --------------------------------------------------------
 
     def tell(self, bytes message):
@@ -213,8 +260,9 @@ cdef class Session(Call):
             self.out.raw(PyBytes_AS_STRING(message), PyBytes_GET_SIZE(message))
             check_unsent(self, self.out.unsent())
             if are_buffers_full():
-                self.stow_replies()
+                self.stow_replies(kept_bytes_max())
         if not self.told:
+            self.note_activity()
             self.told = True
             self.traffic.told.append(self)
 
@@ -225,6 +273,7 @@ cdef class Session(Call):
         elif self.replies.count and self.node.current_client is not self and not self.closing:
             self.replies.end().raw(PyBytes_AS_STRING(message), PyBytes_GET_SIZE(message))
             check_unsent(self, self.replies.end().size)
+            self.note_activity()
         else:
             self.tell(message)
 

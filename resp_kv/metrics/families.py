@@ -117,7 +117,7 @@ def labelled(name, rows):
 
 def clients(node):
     yield single("clients", len(node.clients))
-    yield single("clients_blocked", sum(client.blocked for client in node.clients.values()))
+    yield single("clients_blocked", node.client_totals.current().blocked)
     yield labelled("tls_certificate_expiry_timestamp_seconds",
                    {(name,): expiry_s for name, expiry_s in node.host.certificate_expiries().items()})
     for field, name in STATS:

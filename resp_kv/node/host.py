@@ -172,6 +172,14 @@ class Host:
         """Connections with other nodes."""
         return 0
 
+    def link_buffer_bytes(self):
+        """Return the memory of the buffers of these connections."""
+        return 0
+
+    def sentinel_client_bytes(self):
+        """Return the memory of the connections to the Sentinel port."""
+        return 0
+
     def peer_bytes(self):
         """Bytes sent to other nodes and bytes received from them, each by member number."""
         return {}, {}

@@ -14,6 +14,7 @@ from resp_kv.config.budgets import CAPS
 from resp_kv.messages.observers import Observers
 from resp_kv.node.absent_keys import AbsentKeys
 from resp_kv.node.atomicity import Atomicity
+from resp_kv.node.client_totals import ClientTotals
 from resp_kv.node.consistency import apply_choices, usual_flags
 from resp_kv.node.equivalent_dots import EquivalentDots
 from resp_kv.node.host import Host
@@ -53,6 +54,7 @@ class Node(Running):
         self.version = resp_kv.__version__
         self.commands = commands
         self.clients = {}
+        self.client_totals = ClientTotals(self)
         self.debugging_clients = set()     # those that have asked for the Lua debugger
         self.dump_requests = {}            # by the id of the client: dump_request.py
         self.client_id_base = 0         # keeps the ids of the members of a cluster apart
@@ -135,6 +137,8 @@ class Node(Running):
         self.waiting.remove(client)
         if self.traffic.key_counter is not None:
             self.traffic.key_counter.transactions.pop(client, None)
+        self.watches.clients.pop(client, None)
+        self.client_totals.leave(client)
 
     def new_pipeline(self, client):
         """A client's line of replies from replicas, None while there are none."""

@@ -37,6 +37,13 @@ class Waiter:
         self.filled = None               # the key that has something now
         self.has_found_nothing = False   # since it was last woken
 
+    @property
+    def keys(self):
+        """Those that it waits for, as (db, key) on a single node and as stored keys on a cluster."""
+        if self.demand is not None:
+            return tuple(place for place, _ in self.demand.turns)
+        return () if self.blocked is None else tuple(self.blocked.keys)
+
 
 class Waiting:
     """`call_later(ms, callback)` gives something to `cancel`."""
@@ -179,16 +186,6 @@ class Waiting:
             source = client.keyspace
             return source.shared.on_the_spot(source.type, args[1]) != "list"
         return row.name != "xreadgroup"
-
-    def count_with_timers(self):
-        return sum(waiter.timer is not None for waiter in self.waiters.values())
-
-    def count_keys(self, command=None):
-        """That anybody waits for; or anybody in this command."""
-        waiters = [one for client, one in self.waiters.items() if command in (None, client.last_command)]
-        demands = {waiter.demand for waiter in waiters} - {None}
-        return len({place for demand in demands for place, _ in demand.turns}
-                   | {key for waiter in waiters if waiter.blocked is not None for key in waiter.blocked.keys})
 
     def serve(self, node):
         """Let clients go on for whom there may be something, until there is nothing left."""

@@ -15,8 +15,8 @@ digit, and added to others, without ever leaving 64 bits.
 """
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from libc.stdlib cimport free, realloc
-from libc.string cimport memchr
+from libc.string cimport memchr, memcpy
+from resp_kv.resp.pool cimport release_block, resize_block
 
 from resp_kv.config.directives import BULK_BYTES_MAX
 from resp_kv.errors import ProtocolError
@@ -27,7 +27,7 @@ cdef enum:
     WORDS_MAX = 2 * 1024 * 1024    # HSET and ZADD take a million items
     UNTRUSTED_WORDS_MAX = 10
     UNTRUSTED_BULK_MAX = 16384
-    KEPT_WORDS = 1024
+    KEPT_WORDS = 1024              # from one command to the next, until `release`
 
 
 cdef inline bint plain_number(const char* start, const char* end, bint unfinished) noexcept nogil:
@@ -38,30 +38,29 @@ cdef inline bint plain_number(const char* start, const char* end, bint unfinishe
 
 
 cdef class Parser:
+    def __cinit__(self):
+        self.argv, self.capacity = self.few, FEW_WORDS
+
     def __init__(self, bulk_bytes_max=512 * 1024 * 1024, trusted=True):
         self.bulk_bytes_max, self.trusted = min(bulk_bytes_max, BULK_BYTES_MAX), trusted
         self.bulk = -1
 
     def __dealloc__(self):
-        free(self.argv)
+        release_words(self)
 
     cdef void restart(self) noexcept:
         self.argc = self.remaining = self.at = self.used = self.counted = 0
         self.bulk = -1
 
     cdef void release(self) noexcept:
-        free(self.argv)
-        self.argv, self.capacity = NULL, 0
+        """Give back the memory of the last command's words, unless that command is still incomplete."""
+        if self.used or self.argc == 0:
+            self.argc, self.inline_words = 0, None
+            release_words(self)
 
     cdef int add(self, const char* text, Py_ssize_t size) except -1:
-        cdef Py_ssize_t capacity = self.capacity
-        cdef Arg* grown
-        if self.argc == capacity:
-            capacity = 16 if capacity == 0 else capacity * 2
-            grown = <Arg*>realloc(self.argv, capacity * sizeof(Arg))
-            if grown == NULL:
-                raise MemoryError
-            self.argv, self.capacity = grown, capacity
+        if self.argc == self.capacity:
+            grow_words(self)
         self.argv[self.argc].text, self.argv[self.argc].size = text, size
         self.argc += 1
         return 0
@@ -205,4 +204,24 @@ cdef class Parser:
             at += self.used
             found.append([PyBytes_FromStringAndSize(self.argv[i].text, self.argv[i].size)
                           for i in range(self.argc)])
+        self.release()
         return found, at
+
+
+cdef int grow_words(Parser parser) except -1:
+    """The number that a command announces is believed only up to KEPT_WORDS."""
+    cdef Py_ssize_t words = max(2 * parser.argc, min(parser.argc + parser.remaining, <Py_ssize_t>KEPT_WORDS))
+    cdef bint is_first = parser.capacity == FEW_WORDS
+    cdef char* block = NULL if is_first else <char*>parser.argv
+    cdef Py_ssize_t block_bytes = 0 if is_first else parser.capacity * sizeof(Arg)
+    parser.argv = <Arg*>resize_block(block, &block_bytes, words * sizeof(Arg), block_bytes)
+    parser.capacity = block_bytes // sizeof(Arg)
+    if is_first:
+        memcpy(parser.argv, parser.few, sizeof(parser.few))
+    return 0
+
+
+cdef inline void release_words(Parser parser) noexcept:
+    if parser.capacity > FEW_WORDS:
+        release_block(<char*>parser.argv, parser.capacity * sizeof(Arg))
+        parser.argv, parser.capacity = parser.few, FEW_WORDS

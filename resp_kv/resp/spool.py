@@ -31,13 +31,13 @@ class Spool:
 
     fd = -1
 
-    def __init__(self) -> None:
+    def __init__(self, descriptors_left_min: int = DESCRIPTORS_LEFT_MIN) -> None:
         if not folder:
             raise OSError(errno.ENOENT, "there is no folder for spools")
         with tempfile.TemporaryFile(buffering=0, dir=folder, prefix="spool-") as file:
             self.fd = os.dup(file.fileno())
         self.start = self.end = self.punched = 0
-        if 0 <= resource.getrlimit(resource.RLIMIT_NOFILE)[0] < self.fd + DESCRIPTORS_LEFT_MIN:
+        if 0 <= resource.getrlimit(resource.RLIMIT_NOFILE)[0] < self.fd + descriptors_left_min:
             self.close()
             raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
 
@@ -76,8 +76,11 @@ class Spool:
         """Drop the first bytes. Their disk space comes back where the file system allows it."""
         self.start += count
         if self.start - self.punched >= PUNCH_BYTES:
-            libc.fallocate(self.fd, KEEP_SIZE | PUNCH_HOLE, ctypes.c_int64(0), ctypes.c_int64(self.start))
+            self.punch(0, self.start)
             self.punched = self.start
+
+    def punch(self, offset: int, count: int) -> None:
+        libc.fallocate(self.fd, KEEP_SIZE | PUNCH_HOLE, ctypes.c_int64(offset), ctypes.c_int64(count))
 
     def close(self) -> None:
         if self.fd >= 0:

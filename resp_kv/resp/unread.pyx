@@ -6,28 +6,27 @@ While memory is short they lie in a spool (buffered.pyx). They are then mapped b
 only the pages that are parsed or run become resident, and only for that moment."""
 
 from cpython.memoryview cimport PyMemoryView_FromMemory
-from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy, memmove
 from posix.mman cimport MAP_FAILED, MAP_SHARED, PROT_READ, mmap, munmap
-from resp_kv.resp.buffered cimport SMALL_BUFFER_BYTES, SPOOLED_BYTES_MIN, note_capacity
+from resp_kv.resp.buffered cimport SMALL_BUFFER_BYTES, TINY_BUFFER_BYTES
+from resp_kv.resp.pool cimport release_block, resize_block
 
 from mmap import PAGESIZE
 
-from resp_kv.resp.spool import Spool
+from resp_kv.resp.client_spool import ClientSpool
 
 cdef extern from "Python.h":
     int PyBUF_READ
     int PyBUF_WRITE
 
 cdef enum:
-    FIRST_CAPACITY = 1024
+    FIRST_CAPACITY = 256
 
 
 cdef class Unread:
     def __dealloc__(self):
         self.unmap()
-        note_capacity(self.capacity, 0)
-        free(self.start)
+        release_block(self.start, self.capacity)
 
     cdef Py_ssize_t left(self) noexcept:
         return self.size - self.at + self.spooled
@@ -69,8 +68,8 @@ cdef class Unread:
         self.mapping, self.mapping_bytes = mapping, skip + count
         return <const char*>mapping + skip
 
-    cdef int use(self, Py_ssize_t count, Py_ssize_t kept) except -1:
-        """The next `count` bytes are done with. When none is left, at most `kept` bytes of memory stay."""
+    cdef int use(self, Py_ssize_t count) except -1:
+        """The next `count` bytes are done with. When none is left, the memory goes back to the pool."""
         if self.spool is not None:
             self.unmap()
             self.spool.use(count)
@@ -80,20 +79,20 @@ cdef class Unread:
         if self.at < self.size:
             return 0
         self.at = self.size = 0
-        return self.resize(0) if self.capacity > kept else 0
+        return self.resize(0)
 
-    cdef int stow(self) except -1:
-        """Give back the memory of a large buffer. Its bytes go to a spool if they are many, and one can be
-        had."""
+    cdef int stow(self, Py_ssize_t kept_max) except -1:
+        """Give back the memory that it can do without. More than `kept_max` bytes go to a spool, if one can
+        be had."""
         cdef Py_ssize_t count = self.size - self.at
-        if self.capacity <= 2 * SMALL_BUFFER_BYTES and count < SPOOLED_BYTES_MIN:
+        if self.capacity <= TINY_BUFFER_BYTES or self.capacity // 4 < count <= kept_max:
             return 0
-        if count < SPOOLED_BYTES_MIN:
+        if count <= kept_max:
             memmove(self.start, self.start + self.at, count)
             self.at, self.size = 0, count
             return self.resize(count)
         try:
-            spool = Spool()
+            spool = ClientSpool()
             spool.append(PyMemoryView_FromMemory(self.start + self.at, count, PyBUF_READ))
         except OSError:
             return 0
@@ -110,13 +109,11 @@ cdef class Unread:
         return 0
 
     cdef int resize(self, Py_ssize_t capacity) except -1:
-        cdef char* moved = NULL
-        if capacity == 0:
-            free(self.start)
-        elif (moved := <char*>realloc(self.start, capacity)) == NULL:
-            raise MemoryError
-        note_capacity(self.capacity, capacity)
-        self.start, self.capacity = moved, capacity
+        if capacity:
+            self.start = resize_block(self.start, &self.capacity, capacity, self.size)
+        else:
+            release_block(self.start, self.capacity)
+            self.start, self.capacity = NULL, 0
         return 0
 
     cdef void unmap(self) noexcept:

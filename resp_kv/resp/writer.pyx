@@ -3,8 +3,7 @@
 The compiled commands write straight into the buffer (`bulk`, `integer`, `ok`); all others return a
 Python value (resp/values.py) and `encode` writes it. The socket side reads start[sent:size].
 
-A connection keeps only a small buffer between replies. Of the next size up the process keeps some spares for
-all connections: malloc would give them back to the system after each batch, and take new pages for the next.
+Once all is sent, only a block of the first size stays, until `stow`. Larger ones go back to the pool.
 While memory is short, the owner of a socket's buffer moves its unsent bytes to a spool (buffered.pyx).
 
 Source: Redis serialization protocol specification, RESP2 and RESP3.
@@ -13,13 +12,13 @@ Source: Redis serialization protocol specification, RESP2 and RESP3.
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.memoryview cimport PyMemoryView_FromMemory
 from libc.math cimport INFINITY, copysign, fabs, round as round_half_away
-from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy, memmove
-from resp_kv.resp.buffered cimport SPOOLED_BYTES_MIN, are_buffers_full, note_capacity
+from resp_kv.resp.buffered cimport SPOOLED_BYTES_MIN, TINY_BUFFER_BYTES, are_buffers_full
 from resp_kv.resp.numbers cimport write_number
+from resp_kv.resp.pool cimport has_spare, release_block, resize_block
 
 from resp_kv.errors import CommandError
-from resp_kv.resp.spool import Spool
+from resp_kv.resp.client_spool import ClientSpool
 from resp_kv.resp.values import (
     NO_REPLY, NULL_ARRAY, Encoded, MapOf, Push, SetOf, Several, Simple, Verbatim,
 )
@@ -30,14 +29,10 @@ cdef extern from "Python.h":
 
 cdef enum:
     FIRST_CAPACITY = 1024
-    KEPT_CAPACITY = 64 * 1024
-    SPARE_CAPACITY = 256 * 1024
-    SPARES_MAX = 32
+    COMPACTED_BYTES_MIN = 64 * 1024
     NUMBER_ROOM = 24
     DOUBLED_CAPACITY_MAX = 1 << 20     # beyond it a buffer grows by an eighth more than is wanted
 
-cdef char* spares[SPARES_MAX]
-cdef int spare_count = 0
 cdef double WHOLE_MAX = 2.0 ** 52          # whole numbers below it are written as integers
 
 
@@ -45,13 +40,11 @@ cdef class ReplyBuffer:
     """Bytes [0, size) are written, of which [0, sent) are gone. Grows by doubling."""
 
     def __dealloc__(self):
-        note_capacity(self.capacity, 0)
-        free(self.start)
+        release_block(self.start, self.capacity)
 
     cdef int reserve(self, Py_ssize_t extra) except -1:
         cdef Py_ssize_t wanted = self.size + extra
         cdef Py_ssize_t capacity = self.capacity
-        cdef char* grown
         if wanted <= capacity:
             return 0
         if capacity == 0:
@@ -60,32 +53,26 @@ cdef class ReplyBuffer:
             capacity *= 2
         if capacity > DOUBLED_CAPACITY_MAX:
             capacity = wanted + wanted // 8
-        if KEPT_CAPACITY < capacity <= SPARE_CAPACITY:
-            grown, capacity = move_to_spare(self.start, self.capacity), SPARE_CAPACITY
-        else:
-            grown = <char*>realloc(self.start, capacity)
-        if grown == NULL:
-            raise MemoryError
-        note_capacity(self.capacity, capacity)
-        self.start, self.capacity = grown, capacity
+        elif FIRST_CAPACITY < capacity < self.last_size and has_spare(self.last_size):
+            capacity = self.last_size      # saves the copies on the way there
+        self.start = resize_block(self.start, &self.capacity, capacity, self.capacity)
         return 0
 
     cdef bint stow(self, Py_ssize_t kept_max) except -1:
-        """Give back the memory of a large buffer, and return whether its bytes have moved. They go to the
-        spool if they are many, and one can be had."""
+        """Give back the memory that it can do without, and return whether the offsets of its bytes have
+        changed. More than `kept_max` bytes go to the spool, if one can be had."""
         cdef Py_ssize_t count = self.size - self.sent
-        cdef bytes few
-        if self.capacity <= KEPT_CAPACITY:
+        cdef bint has_moved = self.sent != 0
+        if count == 0 or (count > kept_max and append_to_spool(self, self.start + self.sent, count)):
+            self.size = self.sent = 0
+            give_back(self)
+            return has_moved or count != 0
+        if self.capacity <= TINY_BUFFER_BYTES or count > self.capacity // 4:
             return False
-        if count <= kept_max:
-            few = self.start[self.sent:self.size]
-            empty(self)
-            self.raw(few, count)
-            return True
-        if not append_to_spool(self, self.start + self.sent, count):
-            return False
-        empty(self)
-        return True
+        memmove(self.start, self.start + self.sent, count)
+        self.size, self.sent = count, 0
+        self.start = resize_block(self.start, &self.capacity, count, count)
+        return has_moved
 
     cdef int pass_on(self, const char* text, Py_ssize_t count) except -1:
         """`raw` for the owner of a socket, which makes no copy in memory while that is short."""
@@ -121,7 +108,7 @@ cdef class ReplyBuffer:
     cdef void compact(self) noexcept:
         """Let go of what is sent, once that is the larger part: a reader that never quite catches up
         would make it grow for ever."""
-        if self.sent >= KEPT_CAPACITY and self.sent >= self.size - self.sent:
+        if self.sent >= COMPACTED_BYTES_MIN and self.sent >= self.size - self.sent:
             memmove(self.start, self.start + self.sent, self.size - self.sent)
             self.size -= self.sent
             self.sent = 0
@@ -287,11 +274,15 @@ cdef class ReplyBuffer:
 
 
 cdef inline void empty(ReplyBuffer buffer) noexcept:
+    if buffer.capacity > FIRST_CAPACITY:
+        buffer.last_size = buffer.size
+        give_back(buffer)
     buffer.size = buffer.sent = 0
-    if buffer.capacity > KEPT_CAPACITY:
-        note_capacity(buffer.capacity, 0)
-        give_back(buffer.start, buffer.capacity)
-        buffer.start, buffer.capacity = NULL, 0
+
+
+cdef inline void give_back(ReplyBuffer buffer) noexcept:
+    release_block(buffer.start, buffer.capacity)
+    buffer.start, buffer.capacity = NULL, 0
 
 
 cdef bint append_to_spool(ReplyBuffer buffer, const char* text, Py_ssize_t count) except -1:
@@ -299,33 +290,12 @@ cdef bint append_to_spool(ReplyBuffer buffer, const char* text, Py_ssize_t count
     if count == 0:
         return True
     try:
-        spool = Spool() if buffer.spool is None else buffer.spool
+        spool = ClientSpool() if buffer.spool is None else buffer.spool
         spool.append(PyMemoryView_FromMemory(<char*>text, count, PyBUF_READ))
     except OSError:
         return False
     buffer.spool, buffer.spooled = spool, buffer.spooled + count
     return True
-
-
-cdef char* move_to_spare(char* start, Py_ssize_t capacity) noexcept:
-    """As realloc to SPARE_CAPACITY."""
-    global spare_count
-    if spare_count == 0:
-        return <char*>realloc(start, SPARE_CAPACITY)
-    spare_count -= 1
-    if start != NULL:
-        memcpy(spares[spare_count], start, capacity)
-        free(start)
-    return spares[spare_count]
-
-
-cdef void give_back(char* start, Py_ssize_t capacity) noexcept:
-    global spare_count
-    if capacity == SPARE_CAPACITY and spare_count < SPARES_MAX:
-        spares[spare_count] = start
-        spare_count += 1
-    else:
-        free(start)
 
 
 def double_text(double number):

@@ -75,6 +75,7 @@ class Router:
         self.advised, self.scans = set(), ClusterScans(node, coordinator, self.advise)
         self.siblings_max, self.redirects = siblings_max, Redirects(node, coordinator, self.scans.shares)
         self.batches = Batches(self, node.traffic)
+        self.large_values = {}           # that the reads of all connections keep open: atomic/leased.pyx
         node.traffic.large_commands = LargeCommands(node.traffic, coordinator.env)
         self.services = {SCAN_REQUEST: self.scans.answer,
                          DURABILITY: lambda body, then, _: self.durability.questions.answer(body, then)}
@@ -83,7 +84,7 @@ class Router:
     def new_pipeline(self, client):
         node = self.node
         pipeline = Pipeline(self.coordinator, node.traffic, client, client.replies, self.shared,
-                            node.note_replica_error)
+                            node.note_replica_error, self.large_values)
         pipeline.batches = self.batches
         pipeline.slow_calls = node.slow_calls
         self.redirects.prepare(client, pipeline)

@@ -282,6 +282,12 @@ class ServerHost(Host):
         cluster = self.server.cluster
         return 0 if cluster is None else len(cluster.peers.outgoing) + len(cluster.peers.incoming)
 
+    def link_buffer_bytes(self):
+        return sum(link.buffer_bytes for link in self.server.driver.links.values())
+
+    def sentinel_client_bytes(self):
+        return 0 if self.server.sentinel is None else self.server.sentinel.memory_bytes
+
     def peer_bytes(self):
         cluster = self.server.cluster
         return super().peer_bytes() if cluster is None else cluster.peers.traffic()

@@ -53,7 +53,6 @@ from resp_kv.shell.sizing.governor import Governor
 from resp_kv.shell.sizing.limits import SystemLimits
 from resp_kv.shell.sockets.driver import Driver
 from resp_kv.shell.sockets.listeners import set_client_options
-from resp_kv.shell.sockets.rounds import Rounds
 from resp_kv.shell.storage import set_aside
 from resp_kv.shell.storage.background import Background
 from resp_kv.shell.storage.census import Census
@@ -493,7 +492,7 @@ class Server:
     async def tick_forever(self):
         """Idle clients, pauses, soft limits, rates: `hz` times a second. Once the rates show that nothing
         happens, twice a second is enough."""
-        node, rounds = self.node, Rounds(self.node.clients)
+        node = self.node
         activity, quiet_ticks = None, 0
 
         def is_idle():
@@ -505,10 +504,10 @@ class Server:
             node.loop_lag.count(round(1e9 * await self.driver.sleepers.sleep(1 / hz, is_idle, periods)))
             activity, quiet_ticks = node.activity, quiet_ticks + 1 if is_idle() else 0
             self.driver.begin_outside()
-            self.tick(node.monotonic_ms, rounds.next_clients(hz // periods if quiet_ticks else hz))
+            self.tick(node.monotonic_ms, hz // periods if quiet_ticks else hz)
             self.driver.finish_outside()
 
-    def tick(self, now_ms, clients):
+    def tick(self, now_ms, ticks_a_second):
         node = self.node
         node.stats.tick(now_ms)
         if node.processes is not None:
@@ -517,16 +516,7 @@ class Server:
         self.census.maintain()
         if node.pause_mode is not None and now_ms >= node.pause_until_ms:
             node.unpause()
-        timeout_ms = self.config.get("timeout") * 1000
-        for client in clients:
-            if timeout_ms and now_ms - client.last_used_ms >= timeout_ms and not (
-                    client.is_waiting or client.subscriptions):
-                self.driver.close(client)
-            elif client.output_bytes and node.host.output_too_large(client):
-                log.warning("client %d at %s is too slow for its replies: closed (directive "
-                            "client-output-buffer-limit)", client.id, client.addr)
-                node.stats.client_output_buffer_limit_disconnections += 1
-                self.driver.close(client)
+        self.driver.upkeep.tick(ticks_a_second)
         # Without commands, only the passing of time gives the engine work that it was not told of.
         seen = node.activity, now_ms // (1000 * IDLE_PERIOD_S)
         if seen != self.seen_at_step:

@@ -141,7 +141,7 @@ def line_of(client):
     queued = client.transaction.count if client.transaction is not None else -1
     tracker = node.observers.tracking.trackers.get(client)
     listens_to = client.subscriptions.names if client.subscriptions is not None else {}
-    waiting_bytes = client.query_buffer_bytes + client.output_bytes + client.multi_bytes
+    total_bytes = node.client_totals.bytes_of_one(client.has_tls) + client.buffer_bytes
     fields = (
         ("id", client.id), ("addr", client.addr), ("laddr", client.laddr), ("fd", client.fd),
         ("name", client.name), ("age", age_s(client)),
@@ -150,10 +150,11 @@ def line_of(client):
         ("psub", len(listens_to.get(PATTERN, ()))), ("ssub", len(listens_to.get(SHARD, ()))),
         ("multi", queued), ("watch", len(client.watched)),
         ("qbuf", client.query_buffer_bytes),
-        ("qbuf-free", client.query_buffer_capacity - client.query_buffer_bytes),
-        ("argv-mem", 0), ("multi-mem", client.multi_bytes), ("rbs", client.output_capacity),
+        ("qbuf-free", max(0, client.query_buffer_capacity - client.query_buffer_bytes)),
+        ("argv-mem", client.argument_bytes), ("multi-mem", client.multi_bytes),
+        ("rbs", client.output_capacity),
         ("rbp", client.output_bytes), ("obl", client.output_bytes), ("oll", 0), ("omem", 0),
-        ("tot-mem", waiting_bytes), ("events", "rw" if client.output_bytes else "r"),
+        ("tot-mem", total_bytes), ("events", "rw" if client.output_bytes else "r"),
         ("cmd", client.last_command or "NULL"), ("user", client.user.name),
         ("redir", -1 if tracker is None else tracker.redirect),
         ("resp", client.resp), ("lib-name", client.lib_name), ("lib-ver", client.lib_ver),

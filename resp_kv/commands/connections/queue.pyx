@@ -5,14 +5,14 @@ While memory is short they wait in a spool (resp/buffered.pyx)."""
 from resp_kv.commands.row cimport BY_SHA, GATED, KEYS, ONE_KEY, SCATTER
 from resp_kv.commands.scripts.cache cimport Pins, new_pins
 from resp_kv.node.traffic cimport Traffic
-from resp_kv.resp.buffered cimport SPOOLED_BYTES_MIN, note_buffered
+from resp_kv.resp.buffered cimport note_capacity
 
 import marshal
 
 from resp_kv.commands.legacy.version_gate import check_command
 from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.errors import CommandError
-from resp_kv.resp.spool import Spool
+from resp_kv.resp.client_spool import ClientSpool
 
 cdef enum:
     ARGUMENT_OVERHEAD_BYTES = 48
@@ -24,7 +24,7 @@ cdef class Transaction:
         self.commands, self.has_only_keys = [], True
 
     def __dealloc__(self):
-        note_buffered(-self.memory_bytes)
+        note_capacity(self.memory_bytes, 0)
 
     @property
     def queued(self):
@@ -33,23 +33,23 @@ cdef class Transaction:
             self.commands = [command for group in self.spooled for command in read_group(self.spool, *group)
                              ] + self.commands
             self.spool = self.spooled = None
-            note_buffered(self.bytes - self.memory_bytes)
+            note_capacity(self.memory_bytes, self.bytes)
             self.memory_bytes = self.bytes
         return self.commands
 
-    cpdef int stow(self) except -1:
-        """Move the commands to the spool if they are large, and one can be had."""
-        if self.memory_bytes < SPOOLED_BYTES_MIN:
+    cpdef int stow(self, Py_ssize_t kept_max) except -1:
+        """Move the commands to the spool if they take more than `kept_max` bytes, and one can be had."""
+        if self.memory_bytes <= kept_max:
             return 0
         try:
             if self.spool is None:
-                self.spool, self.spooled = Spool(), []
+                self.spool, self.spooled = ClientSpool(), []
             text = marshal.dumps([args for _, args in self.commands])
             self.spool.append(text)
         except OSError:
             return 0
         self.spooled.append(([row for row, _ in self.commands], len(text)))
-        note_buffered(-self.memory_bytes)
+        note_capacity(self.memory_bytes, 0)
         self.commands, self.memory_bytes = [], 0
         return 0
 
@@ -74,7 +74,7 @@ cdef class Transaction:
         for word in args:
             size += len(word) + ARGUMENT_OVERHEAD_BYTES
         self.bytes, self.memory_bytes = self.bytes + size, self.memory_bytes + size
-        note_buffered(size)
+        note_capacity(self.memory_bytes - size, self.memory_bytes)
         if self.bytes > (<Traffic?>client.node.traffic).query_bytes_max:
             client.close_for_its_queries()
             raise CommandError("ERR the queued commands reach the client query buffer limit "

@@ -18,6 +18,7 @@ from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.commands.server.modules import modules_of
 from resp_kv.config.addresses import client_port
+from resp_kv.resp.pool import count_spare_bytes
 
 HUMAN_UNITS = ((1 << 40, "T"), (1 << 30, "G"), (1 << 20, "M"), (1 << 10, "K"))
 NO_REPLICATION_ID = "0" * 40
@@ -66,22 +67,19 @@ def process():
 
 
 def clients(node):
-    everybody = node.clients.values()
+    totals = node.client_totals.current()
     return [
         ("connected_clients", len(node.clients)), ("cluster_connections", node.host.count_links()),
         ("maxclients", node.host.clients_allowed() or node.config.get("maxclients")),
-        ("client_recent_max_input_buffer",
-         max((client.query_buffer_bytes for client in everybody), default=0)),
-        ("client_recent_max_output_buffer",
-         max((client.output_bytes for client in everybody), default=0)),
-        ("blocked_clients", sum(client.blocked for client in everybody)),
+        ("client_recent_max_input_buffer", max(totals.input_sizes, default=0)),
+        ("client_recent_max_output_buffer", max(totals.output_sizes, default=0)),
+        ("blocked_clients", totals.blocked),
         ("tracking_clients", len(node.observers.tracking.trackers)),
-        ("pubsub_clients", sum(bool(client.subscriptions) for client in everybody)),
-        ("watching_clients", sum(bool(client.watched) for client in everybody)),
-        ("clients_in_timeout_table", node.waiting.count_with_timers()),
-        ("total_watched_keys", len({place for client in everybody for place in client.watched})),
-        ("total_blocking_keys", node.waiting.count_keys()),
-        ("total_blocking_keys_on_nokey", node.waiting.count_keys("xreadgroup")),
+        ("pubsub_clients", totals.subscribers), ("watching_clients", totals.watchers),
+        ("clients_in_timeout_table", totals.with_timers),
+        ("total_watched_keys", len(totals.watched_keys)),
+        ("total_blocking_keys", len(totals.awaited_keys)),
+        ("total_blocking_keys_on_nokey", len(totals.awaited_group_keys)),
     ]
 
 
@@ -89,9 +87,11 @@ def memory(node):
     used = node.host.rss_bytes()
     peak = max(used, resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024)
     total = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
-    buffers = sum(client.query_buffer_capacity + client.output_capacity for client in node.clients.values())
+    totals, links = node.client_totals.current(), node.host.link_buffer_bytes()
+    buffers = totals.fixed_bytes + totals.buffer_bytes + node.host.sentinel_client_bytes()
     startup = min(used, node.host.startup_rss_bytes)
-    dataset = max(0, used - startup - buffers - node.observers.tracking.table.size)
+    overhead = startup + buffers + links + count_spare_bytes() + node.observers.tracking.table.size
+    dataset = max(0, used - overhead)
     maxmemory, sizing = node.config.get("maxmemory"), node.config.sizing
     return [
         ("used_memory", used), ("used_memory_human", human(used)),
@@ -113,8 +113,8 @@ def memory(node):
         ("mem_fragmentation_ratio", "1.00"),
         *at_rest("mem_fragmentation_bytes mem_not_counted_for_evict mem_replication_backlog "
                  "mem_total_replication_buffers mem_clients_slaves"),
-        ("mem_clients_normal", buffers),
-        *at_rest("mem_cluster_links mem_aof_buffer"), ("mem_allocator", "libc"),
+        ("mem_clients_normal", buffers), ("mem_cluster_links", links),
+        *at_rest("mem_aof_buffer"), ("mem_allocator", "libc"),
         *at_rest("mem_overhead_db_hashtable_rehashing active_defrag_running lazyfree_pending_objects "
                  "lazyfreed_objects"),
         ("memory_limit", sizing.limit_bytes), ("memory_limit_source", sizing.source or "none"),

@@ -49,8 +49,8 @@ def memory_stats(client, args):
     return {
         "peak.allocated": peak, "total.allocated": used, "startup.allocated": fields["used_memory_startup"],
         "replication.backlog": 0, "clients.slaves": 0,
-        "clients.normal": fields["mem_clients_normal"], "cluster.links": 0, "aof.buffer": 0,
-        "lua.caches": 0, "functions.caches": 0, "overhead.db.hashtable.lut": 0,
+        "clients.normal": fields["mem_clients_normal"], "cluster.links": fields["mem_cluster_links"],
+        "aof.buffer": 0, "lua.caches": 0, "functions.caches": 0, "overhead.db.hashtable.lut": 0,
         "overhead.db.hashtable.rehashing": 0, "overhead.total": fields["used_memory_overhead"],
         "db.dict.rehashing.count": 0,
         **key_counts(client, used),
@@ -84,7 +84,7 @@ def memory_doctor(client, args):
     return Verbatim(
         f"The process takes {fields['used_memory_rss_human']}{limit}. Writes wait in memory up to "
         f"memtable-bytes ({config.text('memtable-bytes')}), blocks read are kept up to "
-        f"block-cache-bytes ({config.text('block-cache-bytes')}), and clients' buffers take "
+        f"block-cache-bytes ({config.text('block-cache-bytes')}), and clients take "
         f"{fields['mem_clients_normal']} bytes now. The rest is code and indexes of tables.\n{warnings}")
 
 

@@ -195,7 +195,6 @@ cdef class BatchJob(Job):
         if self.is_parsed:
             return 0
         self.line_bytes.used = self.word_bytes.used = self.line_count = self.count = 0
-        parser.restart()
         try:
             while at < size and text[at] == c"*" and parser.parse(text + at, size - at) == COMPLETE and (
                     parser.argc):
@@ -203,6 +202,9 @@ cdef class BatchJob(Job):
                 add_line(self)
         except ProtocolError as error:
             raise BadFrame(f"{DAMAGED}: {error}") from None
+        finally:
+            parser.restart()
+            parser.release()
         if at != size or not self.line_count:
             raise BadFrame(DAMAGED)
         self.writes = False                # its sender's guess may stem from commands that have left it

@@ -106,7 +106,9 @@ cdef list take_line(bytes body, Py_ssize_t* at):
     except ProtocolError as error:
         raise BadFrame(f"{DAMAGED}: {error}") from None
     at[0] += parser.used
-    return [word.text[:word.size] for word in parser.argv[:parser.argc]]
+    words = [word.text[:word.size] for word in parser.argv[:parser.argc]]
+    parser.release()
+    return words
 
 
 cdef int take_numbers(list head, int64_t* numbers) except -1:

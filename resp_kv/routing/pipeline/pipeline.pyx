@@ -238,10 +238,11 @@ cdef class Pipeline:
     `note_error(text)` counts errors."""
 
     def __init__(self, Coordinator coordinator, Traffic traffic, owner, ReplyQueue replies, Shared shared,
-                 note_error):
+                 note_error, dict large_values):
         self.coordinator, self.traffic, self.owner = coordinator, traffic, owner
         self.shared, self.note_error = shared, note_error
         self.leased = leased_keyspace(coordinator, shared)
+        self.leased.large_values = large_values
         self.replies, self.busy, self.slots, self.gathering = replies, {}, {}, {}
         self.window, self.blind_window = TICKETS_MAX, FIRST_BLIND_WINDOW
         self.written_slot = -1
@@ -261,6 +262,13 @@ cdef class Pipeline:
         if self.owner is not None and (self.busy or self.alone):
             self.former_owner = FormerClient(self.owner.addr, self.owner.name)
         self.owner = None
+
+    def trim(self):
+        """Free the tables of keys under way if they are empty: a dict keeps its largest size."""
+        cdef dict table
+        for table in (self.busy, self.slots, self.gathering):
+            if not table:
+                table.clear()
 
     def fail_newest(self, error):
         """Answer the command that has just reserved its reply with the exception that its start has raised.

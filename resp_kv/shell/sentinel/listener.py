@@ -20,6 +20,7 @@ log = logging.getLogger("resp_kv.sentinel")
 HANDSHAKE_S = 10.0
 UNSENT_BYTES_MAX = 1 << 20
 READ_BYTES = 1024                      # at a time, so that a long pipeline does not hold up the node
+CONNECTION_BYTES, TLS_BYTES = 3000, 48_000     # as measured by `python -m benchmarks.memory.pools`
 
 
 class SentinelListener:
@@ -31,6 +32,8 @@ class SentinelListener:
         if server.cluster is not None:
             server.cluster.member.heartbeats.on_update = self.announce_changes
         self.connections: set[Connection] = set()
+        self.backlogged: set[Connection] = set()           # those that may have unsent bytes
+        self.buffer = memoryview(bytearray(READ_BYTES))
         self.acceptors: list[asyncio.Task[None]] = []
         self.ids = itertools.count(1)
         self.announced: dict[bytes, Master] = {}           # the last master of each name
@@ -93,6 +96,12 @@ class SentinelListener:
             return
         self.connections.discard(connection)
 
+    @property
+    def memory_bytes(self) -> int:
+        self.backlogged = {connection for connection in self.backlogged if connection.unsent_bytes}
+        each_bytes = CONNECTION_BYTES + (TLS_BYTES if self.config.get("sentinel-tls") else 0)
+        return len(self.connections) * each_bytes + sum(one.unsent_bytes for one in self.backlogged)
+
     def server_info(self) -> dict[str, object]:
         return dict(info_sections.server(self.node), tcp_port=self.config.get("sentinel-port"))
 
@@ -119,7 +128,6 @@ class Connection(asyncio.BufferedProtocol):
     def __init__(self, listener: SentinelListener, session: Session) -> None:
         self.listener, self.session = listener, session
         self.transport: asyncio.Transport | None = None
-        self.buffer = memoryview(bytearray(READ_BYTES))
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
@@ -127,19 +135,26 @@ class Connection(asyncio.BufferedProtocol):
     def connection_lost(self, error: Exception | None) -> None:
         self.transport = None
         self.listener.connections.discard(self)
+        self.listener.backlogged.discard(self)
+
+    @property
+    def unsent_bytes(self) -> int:
+        return 0 if self.transport is None else self.transport.get_write_buffer_size()
 
     def get_buffer(self, size_hint: int) -> memoryview:
-        return self.buffer
+        return self.listener.buffer
 
     def buffer_updated(self, count: int) -> None:
-        self.write(self.session.feed(bytes(self.buffer[:count])))
+        self.write(self.session.feed(bytes(self.listener.buffer[:count])))
         if self.session.is_closing:
             self.close()
 
     def write(self, text: bytes) -> None:
         if text and self.transport is not None and not self.transport.is_closing():
             self.transport.write(text)
-            if self.transport.get_write_buffer_size() > UNSENT_BYTES_MAX:
+            if self.unsent_bytes:
+                self.listener.backlogged.add(self)
+            if self.unsent_bytes > UNSENT_BYTES_MAX:
                 self.transport.abort()
 
     def close(self) -> None:

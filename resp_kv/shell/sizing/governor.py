@@ -9,6 +9,8 @@ A value of megabytes is copied several times within one turn, which is too quick
 values are in use, the same budgets leave room for the copies, and only one compaction runs.
 
 Budgets shrink in steps, so that neither the loop nor writers wait for gigabytes to be freed.
+
+With or without a limit, the memory of a burst of clients returns to the system when the burst is over.
 """
 
 import asyncio
@@ -34,7 +36,8 @@ from resp_kv.config.budgets import (
     megabytes,
 )
 from resp_kv.dispatch.connection import limit_cold_replies
-from resp_kv.resp.buffered import limit_buffers
+from resp_kv.resp.buffered import limit_buffers, take_peak_bytes
+from resp_kv.resp.pool import count_spare_bytes, free_unused_spares
 from resp_kv.routing.pipeline.batches import limit_unsent_replies
 from resp_kv.routing.pipeline.distant_writes import limit_distant_writes
 from resp_kv.routing.pipeline.large_commands import limit_large_commands
@@ -49,6 +52,8 @@ log = logging.getLogger("resp_kv.memory")
 
 STEP_PERIOD_S, BUSY_PERIOD_S, IDLE_PERIOD_S = 0.01, 0.05, 0.5
 SYSTEM_PERIOD_S = 10.0
+CLIENTS_PERIOD_S = 2.0                     # memory that clients have not needed for so long is returned
+RETURNED_BYTES_MIN = MIB
 CACHE_STEP_BYTES = 16 * MIB
 HIGH_WATER, LOW_WATER = 0.85, 0.75         # of the limit
 SCALE_MIN, SCALE_STEP = 0.25, 0.125
@@ -81,7 +86,8 @@ class Governor:
         self.scale = 1.0
         self.sizing: Sizing | None = None      # that was last put into effect
         self.cached_peak_bytes = 0             # since free memory was last returned
-        self.next_trim_s = self.next_raise_s = 0.0
+        self.buffers_peak_bytes = self.connections_peak_bytes = 0      # the same
+        self.next_trim_s = self.next_raise_s = self.next_clients_s = 0.0
         self.page_caches = [self.node.keyspaces[0].shared.residents.cache]
         if server.cluster is not None:
             self.page_caches.append(server.cluster.cluster_node.replica.indexes.residents.cache)
@@ -99,6 +105,7 @@ class Governor:
             self.follow_config()
             is_resizing = self.resize_engine()
             await self.watch()
+            await self.watch_clients()
             before, activity = activity, (self.node.activity, self.engine.written_position)
             is_busy = self.config.sizing.limit_bytes and activity != before
             await asyncio.sleep(STEP_PERIOD_S if is_resizing else BUSY_PERIOD_S if is_busy
@@ -198,6 +205,22 @@ class Governor:
             self.next_raise_s = self.loop.time() + RECOVERY_S
         elif self.scale < 1 and self.loop.time() >= self.next_raise_s:
             self.scale, self.next_raise_s = self.scale + SCALE_STEP, self.loop.time() + RECOVERY_S
+
+    async def watch_clients(self) -> None:
+        """Return free memory once buffers or connections have fallen by a third. A steady load keeps
+        its memory, or it would take a page fault for each page again."""
+        connections_bytes = self.node.client_totals.fixed_bytes + self.node.host.sentinel_client_bytes()
+        self.connections_peak_bytes = max(self.connections_peak_bytes, connections_bytes)
+        if self.loop.time() < self.next_clients_s:
+            return
+        self.next_clients_s = self.loop.time() + CLIENTS_PERIOD_S
+        free_unused_spares()
+        buffers_bytes = max(take_peak_bytes(), count_spare_bytes())
+        self.buffers_peak_bytes = max(self.buffers_peak_bytes, buffers_bytes)
+        if max(self.buffers_peak_bytes - 1.5 * buffers_bytes,
+               self.connections_peak_bytes - 1.5 * connections_bytes) > RETURNED_BYTES_MIN:
+            self.buffers_peak_bytes, self.connections_peak_bytes = buffers_bytes, connections_bytes
+            await self.trim()
 
     def fullness(self) -> float:
         """Return the resident set as a share of the limit, or 0 without one."""

@@ -18,7 +18,7 @@ cdef enum:
 
 cdef class Driver(Links):
     cdef readonly dict connections
-    cdef readonly object listeners
+    cdef readonly object listeners, upkeep
     cdef readonly Brake brake
     cdef CommandIndex index
     cdef UnsentCommands unsent

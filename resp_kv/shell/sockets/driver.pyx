@@ -37,7 +37,7 @@ from resp_kv.dispatch.session cimport (
     WAIT_SHARE,
 )
 from resp_kv.node.traffic cimport Traffic, monotonic_ns
-from resp_kv.resp.buffered cimport are_buffers_full
+from resp_kv.resp.buffered cimport are_buffers_full, kept_bytes_max
 from resp_kv.shell.sockets.epoll cimport (
     EPOLL_CLOEXEC, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, epoll_create1, epoll_wait,
 )
@@ -49,6 +49,7 @@ from resp_kv.shell.storage.store cimport EngineStore
 
 from resp_kv.shell.periodic import Sleepers
 from resp_kv.shell.sockets.listeners import Listeners
+from resp_kv.shell.sockets.upkeep import Upkeep
 
 log = logging.getLogger("resp_kv.driver")
 
@@ -80,6 +81,7 @@ cdef class Driver(Links):
         self.connections = {}
         self.unsent = node.slow_calls.unsent = UnsentCommands(node.slow_calls)
         self.listeners = Listeners(self, node, loop)
+        self.upkeep = Upkeep(node, self.close)
         self.use_sleepers(Sleepers(loop))
         self.brake = Brake(store, loop, self.resume_writers)
         self.touched, self.unhurried = [], set()
@@ -96,6 +98,7 @@ cdef class Driver(Links):
     def admit(self, sock, address, context=None, directive=None):
         """A new client on an open socket; `context`: the SSLContext of one that comes by TLS.
         `directive` is that of the port to which it has come."""
+        cdef Connection connection
         self.next_id += 1
         sock.setblocking(False)
         connection = Connection(self.node, self.index, self.traffic, self.node.client_id_base + self.next_id,
@@ -106,6 +109,9 @@ cdef class Driver(Links):
         connection.stream = accepted(self.epoll_fd, sock, connection.out, context)
         self.connections[connection.fd] = connection
         self.node.clients[connection.id] = connection
+        connection.note_activity()
+        if context is not None:
+            self.node.client_totals.with_tls.add(connection.id)
         self.node.stats.total_connections_received += 1
 
     # -- a turn -------------------------------------------------------------------------------
@@ -233,6 +239,7 @@ cdef class Driver(Links):
     cdef int touch(self, Connection connection) except -1:
         """Note that a connection may have output, and where its output of this batch begins."""
         if not connection.listed:
+            connection.note_activity()
             connection.listed = True
             connection.wrote = False
             connection.mark = connection.out.size
@@ -396,6 +403,7 @@ cdef class Driver(Links):
     cdef int flush(self, Connection connection) except -1:
         """Send what the socket takes; what its client waits for may go on then."""
         cdef Stream stream = connection.stream
+        connection.note_activity()
         self.traffic.writes += stream.out.unsent() != 0
         cdef int left = stream.flush(&self.traffic.bytes_out)
         if left == BROKEN:
@@ -426,7 +434,7 @@ cdef class Driver(Links):
             return self.close(connection)
         self.let_go_on(connection)
         if are_buffers_full():
-            connection.stow_replies()
+            connection.stow_replies(kept_bytes_max())
         reading = connection.reads_ahead() or drops_input(connection) or not (
             connection.waiting or connection.closing)
         self.arm(connection, EPOLLOUT | (EPOLLIN if reading else 0))
@@ -442,6 +450,7 @@ cdef class Driver(Links):
         connection.mark_closed()
         self.connections.pop(connection.fd, None)
         self.node.leave(connection)
+        self.upkeep.forget(connection)
         connection.replies.forget()
         if connection.pipeline is not None:
             connection.pipeline.close()

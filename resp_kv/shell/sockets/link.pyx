@@ -16,8 +16,8 @@ from cluster.bus.wire cimport (
 )
 from cluster.storage.store cimport PREFETCH_MAX
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
-from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy, memmove
+from resp_kv.resp.pool cimport release_block, resize_block
 
 from cluster.bus.wire import LONG_FRAME_BYTES_MAX, BadFrame, may_be_long
 from cluster.centre_relay.receiver import NEVER_HELD
@@ -53,7 +53,7 @@ cdef class Link:
         self.out = ReplyBuffer()
 
     def __dealloc__(self):
-        free(self.stash)
+        release_stash(self)
 
     cdef int receive(self, const char* text, Py_ssize_t count, Coordinator coordinator) except -1:
         """Bytes just read. Raises BadFrame."""
@@ -68,8 +68,7 @@ cdef class Link:
         if self.stashed:
             memmove(self.stash, self.stash + used, self.stashed)
         elif self.stash_capacity > 1 << 20:
-            free(self.stash)
-            self.stash, self.stash_capacity = NULL, 0
+            release_stash(self)
         return 0
 
     cdef Py_ssize_t take(self, const char* text, Py_ssize_t count, Coordinator coordinator) except -1:
@@ -150,7 +149,6 @@ cdef class Link:
     cdef int keep(self, const char* text, Py_ssize_t count) except -1:
         """Bytes of a frame that is not complete yet."""
         cdef Py_ssize_t wanted = self.stashed + count, capacity = max(self.stash_capacity, 4096)
-        cdef char* grown
         if count == 0 or self.closed:
             return 0
         if wanted > (<Py_ssize_t>STASH_BYTES_MAX if self.ready else <Py_ssize_t>STRANGER_BYTES_MAX):
@@ -158,10 +156,7 @@ cdef class Link:
         if wanted > self.stash_capacity:
             while capacity < wanted:
                 capacity *= 2
-            grown = <char*>realloc(self.stash, capacity)
-            if grown == NULL:
-                raise MemoryError
-            self.stash, self.stash_capacity = grown, capacity
+            self.stash = resize_block(self.stash, &self.stash_capacity, capacity, self.stashed)
         memcpy(self.stash + self.stashed, text, count)
         self.stashed += count
         return 0
@@ -228,6 +223,8 @@ cdef class Link:
             self.still_looks += 1
         if self.out.unsent() <= LARGE_FRAME_BYTES:
             self.largest_bytes = 0
+        if self.stashed == 0:
+            release_stash(self)
         return 0
 
     cdef bint reads(self) noexcept:
@@ -242,6 +239,15 @@ cdef class Link:
     @property
     def unsent_bytes(self):
         return self.out.unsent()
+
+    @property
+    def buffer_bytes(self):
+        return self.out.capacity + self.stash_capacity + (0 if self.parts is None else len(self.parts))
+
+
+cdef void release_stash(Link link) noexcept:
+    release_block(link.stash, link.stash_capacity)
+    link.stash, link.stash_capacity = NULL, 0
 
 
 cdef int take_frames(const char* text, Py_ssize_t count, Py_ssize_t* at, Frame* frames) except -1:

@@ -1,6 +1,6 @@
-"""Which clients a tick looks at, to see whether they are idle for too long or too slow for their replies.
+"""Which of the clients with unsent replies a tick looks at, to see whether they are too slow.
 
-Both limits are given in seconds, so one look a second is enough. Thousands of clients at every tick would
+The limit is given in seconds, so one look a second is enough. Thousands of clients at every tick would
 hold up the loop for milliseconds.
 """
 
@@ -8,7 +8,7 @@ CLIENTS_MIN = 100              # so few are all looked at by every tick
 
 
 class Rounds:
-    """Goes through `clients`, the node's dict of them by id, again and again."""
+    """Goes through `clients`, a dict of them by id, again and again."""
 
     def __init__(self, clients):
         self.clients = clients

@@ -259,9 +259,12 @@ cdef class CommitLogs(FrameHandler):
                 leader.election.establish()
 
     def may_be_in_flight(self, ReplicaLog log, uint64_t overdue_ms):
-        """Return whether a log's leader lives, and long entries or a busy replica explain its silence."""
-        return self.roster.is_alive(member_in(log.accepted)) and (
-            self.roster.is_patient(self.roster.plans[log.partition])
+        """Return whether a log's leader lives, and long entries or a busy replica explain its silence.
+        Nobody's being busy explains the entries that this node has proposed before its restart."""
+        cdef int member = member_in(log.accepted)
+        cdef bint is_left_over = member == self.roster.me and log.count and not log.first
+        return self.roster.is_alive(member) and (
+            (not is_left_over and self.roster.is_patient(self.roster.plans[log.partition]))
             or overdue_ms < transfer_ms(log.tail_bytes()))
 
     def stats(self):

@@ -91,6 +91,23 @@ def test_a_leader_that_restarts_with_an_entry_holds_the_set_back(nodes):
     assert shown(nodes, 0) == {b"1000000"}
 
 
+def test_a_leader_that_restarts_finishes_its_entry_although_a_replica_is_often_busy(nodes):
+    def is_finished():
+        nodes[0].coordinator.roster.hear_busy(2, NO_WORK)
+        nodes[1].coordinator.roster.hear_busy(2, NO_WORK)
+        nodes[2].coordinator.roster.was_busy()
+        return nodes[0].logs.stats()["commit_log_entries"] == 0
+
+    warm_up(nodes, "SET n 1")
+    cut_off_with_a_command(nodes, "INCR n")
+    nodes.restart(0)
+    nodes.lose_frames()
+    nodes.lost.clear()
+    assert not is_finished()
+    nodes.wait_until(is_finished)
+    assert shown(nodes, 0) == {b"2"}
+
+
 def test_a_set_reaches_a_working_leader_through_another_replica(nodes):
     warm_up(nodes, "SET n 1")
     nodes.split([0, 2], [1, 2])

@@ -2,7 +2,7 @@
 
 Nobody knows the size of a value before it is read, so any number of them may be under way at once. They count
 among the buffers of the process, and those that come while memory is short wait in a spool (buffered.pyx).
-Successive ones share a spool, or the thousands of frames behind a centre relay would take a descriptor each.
+Successive ones share a spool, or the thousands of frames behind a centre relay would take an extent each.
 """
 
 import weakref
@@ -12,12 +12,12 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from cpython.memoryview cimport PyMemoryView_FromMemory
 from resp_kv.resp.buffered cimport are_buffers_full, note_buffered
 
-from resp_kv.resp.spool import Spool
+from resp_kv.resp.client_spool import EXTENT_BYTES, ClientSpool
 
 cdef extern from "Python.h":
     int PyBUF_WRITE
 
-SHARED_BYTES_MAX = 1 << 20             # a longer spool takes no further value
+SHARED_BYTES_MAX = EXTENT_BYTES // 2   # a longer spool takes no further value
 
 cdef object last_spool = None          # a weak reference, so that a file ends with its last value
 
@@ -64,6 +64,6 @@ cdef object spool_with_room():
     global last_spool
     spool = None if last_spool is None else last_spool()
     if spool is None or len(spool) >= SHARED_BYTES_MAX:
-        spool = Spool()
+        spool = ClientSpool()
         last_spool = weakref.ref(spool)
     return spool

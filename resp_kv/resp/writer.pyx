@@ -30,6 +30,7 @@ cdef extern from "Python.h":
 cdef enum:
     FIRST_CAPACITY = 1024
     COMPACTED_BYTES_MIN = 64 * 1024
+    GATHERED_BYTES_MAX = 4 << 20       # of short texts that are passed on while memory is short
     NUMBER_ROOM = 24
     DOUBLED_CAPACITY_MAX = 1 << 20     # beyond it a buffer grows by an eighth more than is wanted
 
@@ -76,7 +77,8 @@ cdef class ReplyBuffer:
 
     cdef int pass_on(self, const char* text, Py_ssize_t count) except -1:
         """`raw` for the owner of a socket, which makes no copy in memory while that is short."""
-        if count < SPOOLED_BYTES_MIN or not are_buffers_full() or not append_to_spool(
+        cdef bint is_little = count < SPOOLED_BYTES_MIN and self.size - self.sent < GATHERED_BYTES_MAX
+        if is_little or not are_buffers_full() or not append_to_spool(
                 self, self.start + self.sent, self.size - self.sent):
             return self.raw(text, count)
         empty(self)

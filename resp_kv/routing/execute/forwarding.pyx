@@ -34,7 +34,7 @@ from resp_kv.commands.row cimport WATCH
 from resp_kv.commands.scripts.cache cimport Pins, new_pins
 from resp_kv.node.blocking_reads cimport blocked_ns
 from resp_kv.node.running cimport Running
-from resp_kv.resp.buffered cimport SMALL_BUFFER_BYTES
+from resp_kv.resp.buffered cimport SMALL_BUFFER_BYTES, TINY_BUFFER_BYTES
 from resp_kv.resp.encoding cimport encoded_reply, is_reply
 from resp_kv.routing.route cimport (
     FORWARD, LOG, NO_REPLICA, PLAIN_WRITE, QUORUM_READ, UNCHOSEN, choose_route, is_left_to_others,
@@ -414,9 +414,11 @@ cdef class RoutedJob(Task):
         return not self.reads_ahead()
 
     cpdef run(self, View view):
-        """The long reply of a batch is held until its entry is complete."""
+        """The long reply of a batch is held until its entry is complete. Thousands of reads may wait for one
+        entry, so theirs count from a smaller size on."""
         reply = self.run_job(view)
-        if self.job.is_batch and type(reply) is Encoded and len(reply.text) > SMALL_BUFFER_BYTES:
+        if self.job.is_batch and type(reply) is Encoded and len(reply.text) > 4 * TINY_BUFFER_BYTES and (
+                len(reply.text) > SMALL_BUFFER_BYTES or not self.job.has_effects()):
             return HeldBytes(reply.text)
         return reply
 

@@ -41,7 +41,7 @@ from resp_kv.commands.versions.version_bodies cimport (
     holds_collection, is_there, write_context, write_versions)
 from resp_kv.node.meter cimport NO_LEVEL, CommandMeter
 from resp_kv.node.traffic cimport monotonic_ns
-from resp_kv.resp.buffered cimport SMALL_BUFFER_BYTES
+from resp_kv.resp.buffered cimport SMALL_BUFFER_BYTES, TINY_BUFFER_BYTES
 from resp_kv.routing.pipeline.counted_replies cimport end_key_use
 from resp_kv.routing.pipeline.slow_replies cimport note_single, was_slow
 
@@ -62,6 +62,7 @@ log = logging.getLogger(__name__)
 cdef int SERIAL = level_codes.SERIAL
 cdef enum:
     FIRST_BLIND_WINDOW = 16
+    FEW_WOKEN = 128                # clients answered at once; the short values of further ones count, too
     UNCHECKED_READS = 2            # of a pipeline, so that a lone GET pays for no look at sizes
 cdef Py_ssize_t window_bytes = 32 << 20
 cdef ReplyBuffer scratch = ReplyBuffer()
@@ -189,7 +190,8 @@ cdef class PendingReply(Reply):
             end_key_use(self)
         if self.series is not None:
             self.measure()
-        if self.value is not None and PyBytes_GET_SIZE(self.value) > SMALL_BUFFER_BYTES:
+        if self.value is not None and PyBytes_GET_SIZE(self.value) > TINY_BUFFER_BYTES and (
+                PyBytes_GET_SIZE(self.value) > SMALL_BUFFER_BYTES or len(pipeline.traffic.woken) > FEW_WOKEN):
             self.held, self.value = HeldBytes(self.value), None
         return pipeline.wake()
 

@@ -140,6 +140,8 @@ cdef class Driver(Links):
                     break
             else:
                 self.first = 0
+            if count == EVENTS_MAX:
+                self.read_links()
             if self.behind:
                 self.go_on_behind()
             self.finish()
@@ -148,6 +150,18 @@ cdef class Driver(Links):
                 break
             count = self.linger(now)
         self.note_turn(monotonic_ns())
+
+    def read_links(self):
+        """Give the other nodes as much time as a batch. Among thousands of ready clients, epoll would name a
+        link once for each round of them, so all their commands would be in flight before any could end."""
+        cdef Link link
+        cdef uint64_t before, end_ns = monotonic_ns() + self.budget_ns
+        for link in list(self.links.values()):
+            while link.ready and link.stream.armed & EPOLLIN:
+                before = link.bytes_in
+                self.serve_link(link, EPOLLIN)
+                if link.bytes_in == before or monotonic_ns() > end_ns:
+                    break
 
     cdef int linger(self, uint64_t now) noexcept:
         """Wait a moment for the next batch; only look while the loop has something to tell us."""

@@ -3,11 +3,14 @@
 import gc
 import os
 import random
+import socket
 import sys
 from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
 
+from cluster.bus.wire import frame_of
 from resp_kv.commands.server import info_sections
 from resp_kv.dispatch.connection import Connection
 from resp_kv.node.client_totals import CONNECTION_BYTES
@@ -15,6 +18,8 @@ from resp_kv.resp import spool
 from resp_kv.resp.buffered import limit_buffers, take_peak_bytes
 from resp_kv.resp.client_spool import EXTENT_BYTES, ClientSpool
 from resp_kv.resp.pool import count_allocations, count_spare_bytes, free_unused_spares
+from resp_kv.shell.file_limit import raised
+from resp_kv.shell.sockets.link import Link
 from tests.resp_kv.rig import encode
 from tests.resp_kv.shell.sockets.test_driver import Served, read
 
@@ -47,6 +52,8 @@ def pool(tmp_path, monkeypatch):
         assert made.run("SET", "k", VALUE) == b"OK"
         made.node.leave(made.client.connection)
         yield made
+        for client in list(made.node.clients.values()):
+            made.driver.close(client)
     limit_buffers(1 << 62)
 
 
@@ -131,6 +138,34 @@ def test_one_message_to_many_subscribers_keeps_to_the_bound(pool):
     pool.say(pool.connect(), encode("PUBLISH", "news", VALUE))
     assert take_peak_bytes() - before <= 3 * BOUND_BYTES
     assert {read(sock) for sock in socks} == {encode("message", "news", VALUE)}
+
+
+def add_link(pool):
+    ours, theirs = socket.socketpair()
+    pool.sockets += [ours, theirs]
+    ours.setblocking(False)
+    link = Link(SimpleNamespace(gossiped=lambda *_: None), True)
+    link.ready = True
+    pool.driver.add_link(link, theirs)
+    return link, ours
+
+
+def test_a_link_keeps_no_buffer_after_a_burst(pool):
+    (link, sock), frame = add_link(pool), frame_of("G", body=VALUE)
+    pool.driver.send_link(link, frame)
+    assert pool.say(sock, frame[:-5]) == frame and link.buffer_bytes > len(VALUE)
+    pool.say(sock, frame[-5:])
+    pool.driver.look_at_links()
+    assert link.frames_in == 1 and link.buffer_bytes == 0
+
+
+def test_a_link_does_not_wait_behind_all_ready_clients(pool):
+    raised()
+    for _ in range(520):
+        pool.connect().sendall(b"PING\r\n")
+    link, sock = add_link(pool)
+    pool.say(sock, frame_of("G"))
+    assert link.frames_in == 1
 
 
 def test_a_spool_that_outgrows_its_extent_spares_its_neighbour(pool):

@@ -31,8 +31,9 @@ def usec_a_command(servers: list[Any], state: str, test: str, options: argparse.
     used_s = sum(server.cpu_seconds() for server in servers) - before
     if result.seconds * 1000 > (UNASKED_WINDOWS_MAX - 1) * WINDOW_MS:
         raise SystemExit("a run outlasts the counting of HOTKEYS TOP: lower --requests")
-    for server in servers:
-        server.ask("HOTKEYS STOP")
+    if state == "START":
+        for server in servers:
+            server.ask("HOTKEYS STOP")
     return float(used_s * 1e6 / options.requests)
 
 

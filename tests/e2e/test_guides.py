@@ -211,8 +211,8 @@ def test_monitor(guide, three):
     assert "large" in guide.run("--bigkeys") and "large" in guide.run("--memkeys")
     guide.names |= {"--seconds 30": "--seconds 0.1"}
     guide.run("HOTKEYS START")
-    eventually(lambda: client.incr("celebrity") and "celebrity" in guide.run("HOTKEYS TOP"))
-    assert "celebrity" in guide.run("HOTKEYS GET")
+    client.incr("celebrity")
+    assert "celebrity" in guide.run("HOTKEYS GET") and "partitions" in guide.run("HOTKEYS TOP")
     guide.start("top", "hot key")
     guide.run_the_rest()
 

@@ -13,6 +13,7 @@ from redis.commands.core import HotkeysMetricsTypes
 from tests.e2e import forking
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.conftest import PATIENT
+from tests.e2e.differential.replies import with_our_advice
 from tests.e2e.differential.servers import NO_REDIS, REDIS, as_dict
 from tests.e2e.process_group import Group
 from tests.e2e.server import eventually
@@ -114,6 +115,13 @@ def test_slots_are_those_of_redis_cluster(cluster_node, tmp_path):
         for slots in ("0", "x", "16385", "2 1", "1 x", "1 -1", "1 16384", "2 1 1", "1 1 SLOTS 1 2", "1 1 2",
                       "5 3 15495 1 2 7 COUNT 5", f"1 15495 SAMPLE {2**31 - 1}"):
             compare(links, f"{NET} SLOTS {slots}", "GET a", "GET b", "MGET a {a}b a", *END)
+
+
+@needs_redis
+def test_object_freq_differs_only_in_its_advice(links):
+    compare(links, "OBJECT FREQ a", "SET a 1")
+    theirs, ours = (link.ask(b"OBJECT", b"FREQ", b"a") for link in links)
+    assert ours == with_our_advice(theirs) != theirs
 
 
 def test_redis_cli_is_told_what_works(node, redis_cli):

@@ -122,7 +122,7 @@ class RunningCount:
         return True
 
     def forget(self, slots: bytes) -> None:
-        if any(1 in self.known[first:end] for first, end in runs_in(slots)):
+        if 1 in slots and any(1 in self.known[first:end] for first, end in runs_in(slots)):
             self.losses += 1
             for first, end in runs_in(slots):
                 self.known[first:end] = bytes(end - first)

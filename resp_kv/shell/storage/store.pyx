@@ -46,7 +46,7 @@ from resp_kv.shell.storage.visibility import WINNER_DEADLINES
 from resp_kv.shell.storage.walking import Walking
 
 DATABASE_OFFSET = 3           # where a stored key has its database number (cluster/placement/keys.pyx)
-COUNTED_AT_ONCE = 20_000      # records that may be counted on the loop
+COUNTED_AT_ONCE = 2_000       # records, dead ones included, that take as long as a running count
 PAGE_MISSES_MAX, CROWDED_BYTES = 8, 16 << 20
 STALLS_MAX = 2                # loads that have not helped a bundle of writes, before it reads on the loop
 LOAD_PAUSE_S = 0.001          # of a reader thread while another one has large blocks

@@ -113,10 +113,15 @@ cdef class FieldSchedule:
         """Return an iterator over the places that are in the schedule now."""
         return map(place_in, list(self.times))
 
-    def note_gone(self, int database, bytes key, uint64_t now_ms):
-        """A hash seems to be deleted. It is due at once, since only a purge can tell for certain."""
+    def note_gone(self, int database, bytes key, uint64_t now_ms, bint is_certain):
+        """Forget a deleted hash. Unless that `is_certain`, make it due instead, so that a purge decides."""
+        cdef bytes text = bytes((database,)) + key
         self.drop_index((database, key))
-        if bytes((database,)) + key in self.times:
+        if self.times.get(text, 0) <= now_ms:
+            return
+        if is_certain:
+            self.order.remove(self.times.pop(text), text)
+        else:
             self.note(database, key, now_ms)
 
     cdef DeadlineIndex index(self, tuple place, tuple epoch):

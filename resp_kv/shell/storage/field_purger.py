@@ -97,7 +97,7 @@ class FieldPurger:
             with suppress(StoreError):
                 if all(keyspace.type(key) != "hash" for keyspace in self.node.keyspaces
                        if keyspace.database == database):
-                    self.schedule.note_gone(database, key, self.node.now_ms)
+                    self.schedule.note_gone(database, key, self.node.now_ms, not self.node.traffic.replicated)
         elif len(self.schedule) >= max(CHECKED_MIN, 2 * self.checked_count):
             self.unchecked, self.checked_count = self.schedule.listed(), len(self.schedule)
         else:

@@ -50,7 +50,7 @@ ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
 .PHONY: help build serve cluster test test-ci test-release test-cost test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy $(LINTERS) test-bytecode format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
-	bench-distance bench-follow bench-json bench-levels bench-memory bench-nodes bench-scale bench-sustained bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER) \
+	bench-aging bench-distance bench-follow bench-json bench-levels bench-memory bench-nodes bench-scale bench-sustained bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER) \
 	ci-in-turn ci-old-releases ci-this-release ci-mixed-releases ci-failover-and-upgrade ci-simulator
 ifneq ($(FLAGS_NOW),$(shell cat $(FLAGS) 2> /dev/null))
 .PHONY: $(FLAGS)
@@ -228,6 +228,9 @@ bench-follow: $(READY)  ## import --follow under 10,000 writes a second, and the
 
 bench-memory: $(READY)  ## peak resident memory under maxmemory, with ten times as much data
 	$(BIN)/python -m benchmarks.memory $(ARGS)
+
+bench-aging: $(READY)  ## CPU, memory and disk after one and ten units of history, with constant live data; ARGS="--only sets"
+	$(BIN)/python -m benchmarks.aging $(ARGS)
 
 demo-autoscale: $(READY)  ## a cluster that follows its load for 3 minutes, and docs/autoscale.svg of it
 	$(BIN)/python -m benchmarks.elastic.autoscale $(ARGS)

@@ -1,0 +1,50 @@
+"""A small library in front of libc shifts CLOCK_REALTIME by what stands in a file."""
+
+import os
+import shutil
+import struct
+import subprocess
+
+import pytest
+
+SHIFTED = r"""
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <fcntl.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <time.h>
+static volatile int64_t *shift_ms;
+static int (*real)(clockid_t, struct timespec *);
+__attribute__((constructor)) static void begin(void) {
+    int file = open(getenv("CLOCK_SHIFT"), O_RDONLY);
+    shift_ms = mmap(0, 8, PROT_READ, MAP_SHARED, file, 0);
+}
+int clock_gettime(clockid_t id, struct timespec *now) {
+    if (!real)
+        real = dlsym(RTLD_NEXT, "clock_gettime");
+    int result = real(id, now);
+    if (result == 0 && id == CLOCK_REALTIME && shift_ms)
+        now->tv_sec += *shift_ms / 1000;
+    return result;
+}
+"""
+
+
+class Clock:
+    """The system clock of the processes that are started with `environment`."""
+
+    def __init__(self, folder):
+        compiler = shutil.which("cc")
+        if compiler is None:
+            pytest.skip("no C compiler for the preloaded clock (apt-get install build-essential)")
+        source, library, self.file = folder / "clock.c", folder / "clock.so", folder / "shift"
+        source.write_text(SHIFTED)
+        subprocess.run([compiler, "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
+        self.file.write_bytes(bytes(8))
+        self.environment = {**os.environ, "LD_PRELOAD": str(library), "CLOCK_SHIFT": str(self.file)}
+
+    def shift(self, ms):
+        with open(self.file, "r+b") as file:
+            file.write(struct.pack("=q", ms))

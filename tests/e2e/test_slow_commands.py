@@ -43,7 +43,12 @@ def test_a_paused_replica_is_named_everywhere(tmp_path, browser):
         eventually(is_blamed)
         assert b"SET %b private" % KEY in [entry["command"] for entry in client.slowlog_get(128)]
         assert f"replica {paused}".encode() in client.execute_command("LATENCY", "DOCTOR")
-        report = json.loads(forking.run("doctor", "--at", first, "--json").stdout)
+
+        def report_of_all():
+            report = json.loads(forking.run("doctor", "--at", first, "--json").stdout)
+            return report["nodes"] == 3 and report
+
+        report = eventually(report_of_all)
         assert (second, paused) in [(entry["at"], entry["node"]) for entry in report["slow_commands"]]
         assert "waited for" not in str(report["findings"]) and "private" not in str(report["slow_commands"])
 
@@ -55,8 +60,8 @@ def test_a_paused_replica_is_named_everywhere(tmp_path, browser):
         page.get_by_text(f"Not shown for {paused}").wait_for()
         page.close()
         cluster.kill(2)
-        assert (rf'waited for replica {paused}. The slowest was SET "<b>k</b>\x1b[2J\n\xff" at ALL'
-                in forking.run("doctor", "--at", first).stdout)
+        line = rf'waited for replica {paused}. The slowest was SET "<b>k</b>\x1b[2J\n\xff" at ALL'
+        eventually(lambda: line in forking.run("doctor", "--at", first).stdout)
 
 
 def test_the_slow_disk_of_a_single_node(make_node):

@@ -9,6 +9,7 @@ import redis
 from tests.e2e.cluster import accepted
 from tests.e2e.server import eventually
 from tests.e2e.test_advice import at, run
+from tests.e2e.test_dead_data import fill as add_strings
 from tests.e2e.test_full_disk import (
     VALUE_BYTES,
     add_item,
@@ -19,7 +20,8 @@ from tests.e2e.test_full_disk import (
 )
 
 pytestmark = pytest.mark.slow
-DISK_MB = 48
+DISK_MB = 64
+LASTING_MB = 22                    # so that a merge of levels has no room
 BATCH, BATCH_S = 25, 0.1           # at most 2 MB a second, so that the live sessions fit
 
 
@@ -40,12 +42,16 @@ def is_rewriting(client):
 
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("database, disks", [
-    (0, 1), *[pytest.param(database, 4, marks=pytest.mark.long) for database in (0, 1)]])
+    (0, 0.5), *[pytest.param(database, 4, marks=pytest.mark.long) for database in (0, 1)]])
 def test_no_write_is_refused_while_sessions_expire(tmp_path, database, disks):
     with nodes_on_small_disks(tmp_path, 3, DISK_MB) as (nodes, cluster):
+        for megabyte in range(LASTING_MB):
+            add_strings(cluster[0].client(db=database), megabyte, 1)
+            cluster.catch_up()
+            eventually(lambda: not any(map(is_rewriting, cluster.clients())))
         client = lose_one(cluster, database)
         watchers = cluster.clients()
-        for batch in range((disks * DISK_MB << 20) // (BATCH * VALUE_BYTES)):
+        for batch in range((int(disks * DISK_MB) << 20) // (BATCH * VALUE_BYTES)):
             pipeline = client.pipeline(transaction=False)
             for number in range(BATCH):
                 pipeline.set(f"session:{batch}:{number}", os.urandom(VALUE_BYTES), px=200)

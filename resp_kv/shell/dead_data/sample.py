@@ -34,6 +34,7 @@ class Sample:
         self.view, self.snapshot = engine.view, engine.snapshot()
         self.limits, self.now_ms, self.items_hlc = limits, now_ms, items_hlc
         self.log_bytes = log_bytes(engine)
+        self.writes: int = self.snapshot.sequence - engine.schedule.flushed_sequence
         self.sizes: defaultdict[str, float] = defaultdict(float)
         self.next_deadline_ms = self.last_deadline_ms = 0
         self.kept_bytes = 0
@@ -77,8 +78,14 @@ class Sample:
         newest_bytes = sum(sum(part.values()) for part in parts)
         for part in parts:
             self.add(part, min(1, self.log_bytes / max(1, newest_bytes)))
-        frame_bytes = FRAME_BYTES * sum(1 + memtable.count for memtable in self.memtables())
-        self.sizes["reclaimable"] += max(0, self.log_bytes - newest_bytes - frame_bytes)
+        self.sizes["reclaimable"] += self.replaced_bytes(max(0, self.log_bytes - newest_bytes))
+
+    def replaced_bytes(self, other_bytes: float) -> float:
+        """The rest of the log also has the frames, whose number is not known. Within what they may take,
+        replaced writes are taken to have the mean size."""
+        keys: int = sum(memtable.count for memtable in self.memtables())
+        by_count = self.log_bytes * max(0, self.writes - keys) / max(1, self.writes)
+        return min(other_bytes, max(by_count, other_bytes - FRAME_BYTES * (keys + 2)))
 
     def add(self, counts: dict[str, float], weight: float) -> None:
         for name, count in counts.items():

@@ -73,6 +73,13 @@ def test_the_items_of_a_dead_collection_count(rig, line, share):
     assert sample_of(rig).sizes["reclaimable"] == about(share)
 
 
+def test_small_values_that_were_replaced_in_the_log_count(rig):
+    for count in (900, 300):
+        rig.run("MSET", *[word for number in range(count) for word in (f"{number:04}", "value")])
+    sample = sample_of(rig)
+    assert sample.sizes["reclaimable"] == pytest.approx(sample.log_bytes / 4, rel=0.1)
+
+
 def test_an_empty_store_has_none(rig):
     assert sample_of(rig).sizes["reclaimable"] == 0
 

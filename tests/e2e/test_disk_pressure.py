@@ -20,9 +20,8 @@ from tests.e2e.test_full_disk import (
 )
 
 pytestmark = pytest.mark.slow
-DISK_MB = 64
-LASTING_MB = 22                    # so that a merge of levels has no room
-BATCH, BATCH_S = 25, 0.1           # at most 2 MB a second, so that the live sessions fit
+BATCH = 25
+BATCH_MB = BATCH * VALUE_BYTES / 1e6
 
 
 def lose_one(cluster, database):
@@ -41,22 +40,25 @@ def is_rewriting(client):
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("database, disks", [
-    (0, 0.5), *[pytest.param(database, 4, marks=pytest.mark.long) for database in (0, 1)]])
-def test_no_write_is_refused_while_sessions_expire(tmp_path, database, disks):
-    with nodes_on_small_disks(tmp_path, 3, DISK_MB) as (nodes, cluster):
-        for megabyte in range(LASTING_MB):
+@pytest.mark.parametrize("database, disk_mb, lasting_mb, written_mb, mb_per_s", [
+    (0, 56, 0, 32, 2),
+    *[pytest.param(database, 128, 56, 384, 5, marks=pytest.mark.long) for database in (0, 1)]])
+def test_no_write_is_refused_while_sessions_expire(tmp_path, database, disk_mb, lasting_mb, written_mb,
+                                                   mb_per_s):
+    """Each session is also stored as a hint. The lasting data leaves no room for a merge of levels."""
+    with nodes_on_small_disks(tmp_path, 3, disk_mb) as (nodes, cluster):
+        for megabyte in range(lasting_mb):
             add_strings(cluster[0].client(db=database), megabyte, 1)
             cluster.catch_up()
             eventually(lambda: not any(map(is_rewriting, cluster.clients())))
         client = lose_one(cluster, database)
         watchers = cluster.clients()
-        for batch in range((int(disks * DISK_MB) << 20) // (BATCH * VALUE_BYTES)):
+        for batch in range(int(written_mb / BATCH_MB)):
             pipeline = client.pipeline(transaction=False)
             for number in range(BATCH):
                 pipeline.set(f"session:{batch}:{number}", os.urandom(VALUE_BYTES), px=200)
             pipeline.execute()
-            time.sleep(BATCH_S)
+            time.sleep(BATCH_MB / mb_per_s)
             eventually(lambda: not any(map(is_rewriting, watchers)))
         assert client.get("lasting") == b"value"
         assert not any("the disk is full" in node.log for node in nodes)

@@ -68,7 +68,7 @@ cdef class PendingReply(Reply):
     cdef Py_ssize_t large_bytes            # that it counts among the node's large commands
     cdef Series series                     # where it is counted when it ends; None without metrics
     cdef uint64_t began_ns
-    # for the slow log: see slow_replies.pyx
+    # for the slow log: see slow_replies.pxd
     cdef Waits waits                       # before it started, which was at `noted_ms`
     cdef uint64_t start_usec               # that these waits and its start took
     cdef int level

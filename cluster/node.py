@@ -35,6 +35,7 @@ from cluster.mending.mender import Mender
 from cluster.placement.cluster_version import (
     CENTRE_RELAY,
     EXPIRY_MARKERS,
+    INVENTORIES,
     OLDEST,
     OMITTED_BODIES,
     ONE_LOG_ACROSS_CENTRES,
@@ -191,6 +192,7 @@ class ClusterNode(membership.Events):
         self.coordinator.affinity.use_members(list(document.present))
         gone = [member for member, standing in enumerate(document.standings) if standing.state == GONE]
         self.hints.use_members(count, gone)
+        self.replica.indexes.allow_inventories(document.cluster_version >= INVENTORIES)
         self.shipping.cluster_version = document.cluster_version
         self.coordinator.env.store.allow_patches(document.cluster_version >= PATCHES)
         self.coordinator.roster.centre_relay.sender.is_allowed = document.cluster_version >= CENTRE_RELAY

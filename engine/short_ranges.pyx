@@ -29,6 +29,7 @@ cdef class RangeReader:
 
     cdef Engine engine
     cdef list orders               # a MemtableOrder for each memtable of the view
+    cdef readonly Py_ssize_t passed        # entries that the last `read` has met, tombstones included
 
     def __init__(self, Engine engine):
         self.engine, self.orders = engine, []
@@ -45,18 +46,33 @@ cdef class RangeReader:
             check_range(self.engine.losses, start, end)
         readahead = min(count * READAHEAD_BYTES_PER_RECORD or READAHEAD_BYTES, READAHEAD_BYTES)
         cdef MergeCursor cursor = self.cursor(start, end, self.engine.loads, readahead)
-        found = records_in(cursor, start, end, skip, dots, limit, count)
+        found = records_in(cursor, start, end, skip, dots, limit, count, &self.passed)
         if found is not MISSING:
             return found
         if wait:
-            return records_in(self.cursor(start, end, None, readahead), start, end, skip, dots, limit, count)
+            cursor = self.cursor(start, end, None, readahead)
+            return records_in(cursor, start, end, skip, dots, limit, count, &self.passed)
         cursor.hold(self.engine.loads)
         raise NeedsDisk("a range of records")
 
-    cdef MergeCursor cursor(self, bytes start, bytes end, Loads loads, readahead):
+    def count(self, bytes start, bytes end, Py_ssize_t limit):
+        """Return how many entries `read` would meet, but at most `limit` + 1. Raises NeedsDisk."""
+        self.engine.check_open()
+        cdef MergeCursor cursor = self.cursor(start, end, self.engine.loads, READAHEAD_BYTES, limit + 1)
+        cdef Py_ssize_t count = 0
+        cdef int step = cursor.seek(start, len(start))
+        while count <= limit and cursor.valid and (
+                compare_keys(cursor.entry.key, cursor.entry.key_bytes, end, len(end)) < 0):
+            count += 1
+            step = cursor.advance()
+        if step == NEEDS_DISK and count <= limit:
+            raise NeedsDisk("a range of records")
+        return count
+
+    cdef MergeCursor cursor(self, bytes start, bytes end, Loads loads, readahead, Py_ssize_t enough=0):
         cdef int cached = 0 if loads is not None else FILL
         view = self.engine.view
-        cursors = [order.cursor(self.engine.sequence, start, end) for order in self.current_orders()]
+        cursors = [order.cursor(self.engine.sequence, start, end, enough) for order in self.current_orders()]
         cursors = [cursor for cursor in cursors if cursor is not None]
         levels = view.version.levels
         for table in levels[0]:
@@ -77,15 +93,15 @@ cdef class RangeReader:
 
 
 cdef object records_in(MergeCursor cursor, bytes start, bytes end, Py_ssize_t skip, bint dots,
-                       Py_ssize_t limit, Py_ssize_t count):
+                       Py_ssize_t limit, Py_ssize_t count, Py_ssize_t* passed):
     """MISSING if a block is missing."""
-    cdef Py_ssize_t passed = 0
+    passed[0] = 0
     cdef Entry* entry = &cursor.entry
     cdef list found = []
     cdef int step = cursor.seek(start, len(start))
     while cursor.valid and compare_keys(entry.key, entry.key_bytes, end, len(end)) < 0:
-        passed += 1
-        if 0 < limit < passed:
+        passed[0] += 1
+        if 0 < limit < passed[0]:
             return None
         if entry.kind == PUT:
             found.append(entry.key[skip:entry.key_bytes])

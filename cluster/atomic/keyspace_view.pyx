@@ -355,6 +355,13 @@ cdef class KeyspaceView(Database):
             self.loaded[stored] = head, value
         return value
 
+    def written_hlc(self, key):
+        """Every write of a collection gives its head a new dot. A string keeps its dot for a new deadline."""
+        cdef Seen record = self.record(key)
+        if record is None:
+            return None
+        return max(record.hlc, record.annotation) if record.head is None else record.hlc
+
     def stored_bytes(self, key):
         cdef Seen record = self.record(key)
         if record is None or record.head is None:

@@ -6,7 +6,7 @@ is the head's (items/layout.pyx). That is the usual case, also for a new leader 
 Otherwise the node has missed writes, or the head is a merge. Then it fetches from the replicas that live
 (repair/fetch.py), and goes further back only as long as the checksum says that something is missing:
 
-    1. what was written since the checksum matched last
+    1. what was written since the checksum matched last, or since the key was last deleted
     2. what was written since repair proved the replicas equal
     3. everything, into an index that is counted again: its disk has lost records, or was put back in time
 
@@ -209,8 +209,9 @@ cdef class Opening:
 
         starts = [0] if is_refilling else [verified_hlc]
         if may_stop and not is_refilling:
-            starts = sorted({max(replica.indexes.of(prefix).confirmed_hlc, verified_hlc), verified_hlc},
-                            reverse=True) + [None]
+            known = replica.indexes.of(prefix)
+            latest_hlc = max(known.confirmed_hlc, verified_hlc, max(known.cover.values(), default=0))
+            starts = sorted({latest_hlc, verified_hlc}, reverse=True) + [None]
         answered = mine
         for since_hlc in starts if wanted else ():
             if since_hlc is None:

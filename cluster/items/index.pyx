@@ -8,21 +8,26 @@ it. So a merge needs no recount, and a new leader has nothing to load.
     prefix   = root key | tag | id:u64                  of its branches and of the records by score
     root     = stamp:u64 id:u64 swept:u64 checksum:u64 confirmed:u64 size:u64 cursor:text cover:clock
                oldest:clock newest:clock last page id:number (the children of each tree's top branch)*
+               [(their dead)* [the children and the dead of a stream's loose tree]]
 
 The index counts what lives under one cover. A new cover that kills all of that, or nothing, costs nothing.
 Any other, and a missing root, make a scan count the items again (scan.pyx), under a new id. The compaction
 filter drops the records of earlier ids.
+
+Dead items stay under the prefix until repair lets them go, and the trees skip them (paging/dead_records.pyx).
+For the same purpose a stream has a second tree, of its loose items. A root before cluster version 4 lacks it.
 
 `confirmed` is the time of the last head whose checksum the index has matched.
 """
 
 from cluster.collections.big_endian cimport number_at
 from cluster.collections.sorted_set cimport number_of
-from cluster.errors import NeedsDisk
+from cluster.errors import NeedsDisk, StoreError
 from cluster.items.claims cimport claim_key, holder_of
-from cluster.items.layout cimport TREE, has_witness, live_item, record_key, stored_at
-from cluster.paging cimport directory
-from cluster.paging.page cimport decode_children, encode_children
+from cluster.items.layout cimport LOOSE, TREE, has_witness, live_item, record_key, stored_at
+from cluster.paging cimport dead_records, directory
+from cluster.paging.inventory cimport are_many, encode_dead, take_dead
+from cluster.paging.page cimport BOUND_BYTES_MAX, decode_children, encode_children
 from cluster.paging.paged_tree cimport PagedTree
 from cluster.placement.keys cimport KIND_BYTES, PLACE_BYTES
 from cluster.placement.keys import head_key
@@ -41,6 +46,9 @@ from cluster.versions.head import EVERYBODY
 
 cdef enum:
     FIXED_BYTES = 6 * 8 + 10       # of a root, at most
+    COPIED_BYTES_MAX = 256         # of a value in an inventory
+    SIFTED_ITEMS_MAX = 2000        # that are counted again from the directory, in one turn
+    SIFTED_BYTES_MAX = 1 << 20
 
 
 cdef class Watcher:
@@ -67,6 +75,7 @@ cdef class ItemIndex(Resident):
         self.stored, self.stored_items = head_key(items), stored_at(items)
         self.root_key = stored_at(self.stored) + items[-KIND_BYTES:]
         self.residents, self.must_not_wait = residents, True
+        self.keeps_dead = True
 
     def open(self):
         """Read the root, or else begin to count the items. Waits for the disk."""
@@ -95,9 +104,13 @@ cdef class ItemIndex(Resident):
             self.oldest, self.newest = take_clock(&source), take_clock(&source)
             self.last_page_id = take_number(&source)
             for tree in self.trees:
-                tree.top.adopt(decode_children(self.cache, &source))
-                tree.top.add_up()
-                tree.size = tree.top.count
+                take_top(tree, &source)
+            for tree in self.trees:
+                take_dead(tree.top.children, &source)
+            if self.is_stream and source.at < source.end:
+                tree = add_loose_tree(self)
+                take_top(tree, &source)
+                take_dead(tree.top.children, &source)
             self.residents.hold(self)
             if self.cursor is not None:
                 self.owner.begin_scan(self)
@@ -107,6 +120,7 @@ cdef class ItemIndex(Resident):
     def use_id(self, id):
         Resident.__init__(self, self.residents,
                           self.root_key + self.items[-KIND_BYTES:][:1] + id.to_bytes(ID_BYTES, "big"))
+        (<PagedTree>self.trees[0]).copied_bytes_max = COPIED_BYTES_MAX
 
     # -- reading ------------------------------------------------------------------------------
 
@@ -149,11 +163,8 @@ cdef class ItemIndex(Resident):
         try:
             if section == c"o":
                 return Resident.read_range(self, section, start, end)
-            last = (record_key(self.stored_items, section + 1, 0, b"") if end is None
-                    else record_key(self.stored_items, section, end[0], end[1]))
-            found = self.store.read_dots(record_key(self.stored_items, section, start[0], start[1]),
-                                         last if self.cursor is None else min(last, stored_at(self.cursor)),
-                                         0, self.must_not_wait)
+            first, last = self.keys_of_range(section, start, end)
+            found = self.store.read_dots(first, last, 0, self.must_not_wait)
         except NeedsDisk:
             self.has_missed = True
             raise
@@ -164,6 +175,34 @@ cdef class ItemIndex(Resident):
             item = live_item(key, &row, self.cover)
             if item is not None:
                 items.append((number_at(<char*>key + number_offset, 8), item.text, item.value))
+        return items
+
+    def keys_of_range(self, char section, tuple start, tuple end):
+        if section == c"o":
+            return Resident.keys_of_range(self, section, start, end)
+        last = (record_key(self.stored_items, section + 1, 0, b"") if end is None
+                else record_key(self.stored_items, section, end[0], end[1]))
+        return (record_key(self.stored_items, section, start[0], start[1]),
+                last if self.cursor is None else min(last, stored_at(self.cursor)))
+
+    def counted_items(self):
+        """Return {section: [(number, text, stored value), ...]} as the trees have them. Raises StoreError."""
+        cdef PagedTree tree
+        self.must_not_wait = True
+        return {tree.section: tree.stored_items() for tree in self.trees}
+
+    def read_loose(self):
+        """Return [(0, subkey, value), ...] of a stream's items that are no entries. Raises NeedsDisk."""
+        cdef PagedTree tree = tree_of(self, LOOSE)
+        if tree is not None:
+            return tree.stored_items()
+        cdef list items = self.read_range(LOOSE, (0, b""), None)
+        if self.may_add_inventory() and all([len(text) <= BOUND_BYTES_MAX for _, text, _ in items]):
+            tree = add_loose_tree(self)
+            directory.clear(tree, self.records_passed() - len(items))
+            for _, text, value in items:
+                tree.adjust(0, text, None, value)
+            self.activate()
         return items
 
     # -- following the replica ----------------------------------------------------------------
@@ -188,7 +227,7 @@ cdef class ItemIndex(Resident):
             self.checksum += new.digest
             self.note_dot(new.hlc, new.actor)
         if place[0] != TREE:
-            return 0
+            return update_loose(self, either.text, old, new) if place[0] == LOOSE else 0
         before = None if old is None else tree.decoded(old.value)
         after = None if new is None else tree.decoded(new.value)
         cdef uint64_t number = number_at(place + 1, PLACE_BYTES - 1)
@@ -211,6 +250,19 @@ cdef class ItemIndex(Resident):
             self.write_item(c"o", number_of(after), new.text, new.value)
         return 0
 
+    def note_dead(self, bytes key, int64_t count):
+        """Take in that so many records near the key of an item are dead, and were never counted."""
+        cdef const char* place = <const char*>key + len(self.items)
+        cdef PagedTree tree = tree_of(self, place[0])
+        if tree is None or not self.may_add_inventory():
+            return
+        try:
+            dead_records.note_dead(tree, number_at(place + 1, PLACE_BYTES - 1),
+                                   key[len(self.items) + PLACE_BYTES:], count)
+        except (StoreError, ValueError):   # only an estimate is lost, and the next change meets the error
+            return
+        self.activate()
+
     cdef int note_dot(self, uint64_t hlc, uint64_t actor) except -1:
         if hlc != self.noted_hlc or actor != self.noted_actor:
             self.noted_hlc, self.noted_actor, node = hlc, actor, actor >> 32
@@ -228,6 +280,7 @@ cdef class ItemIndex(Resident):
         for key in keys:
             item = self.item_at(stored_at(key))
             if item is not None:
+                self.cursor = key          # the update may load a segment
                 self.update(key, None, item)
         self.cursor = cursor
 
@@ -252,7 +305,7 @@ cdef class ItemIndex(Resident):
         if has_grown and is_within(cover, self.cover):
             return 0
         self.begin_change()
-        self.cover = cover
+        before, self.cover = self.cover, cover
         if not has_grown or self.cursor is not None:
             self.count_again()
         elif self.size == 0:
@@ -260,7 +313,7 @@ cdef class ItemIndex(Resident):
         elif is_within(self.newest, cover):
             self.clear()
         elif any([is_covered(cover, hlc, node << 32) for node, hlc in self.oldest.items()]):
-            self.count_again()
+            count_survivors(self, before)
         return 0
 
     cpdef int count_again(self) except -1:
@@ -272,12 +325,17 @@ cdef class ItemIndex(Resident):
 
     cdef int clear(self) except -1:
         """Become an empty index with a new id."""
+        cdef PagedTree tree
+        cdef dict dead = {}
         if self.trees is not None:
+            dead = {tree.section: tree.size + dead_records.dead_in(tree.top) for tree in item_trees(self)}
             self.begin_change()
             Resident.close(self)
         self.use_id((<Shared>self.shared).clock.tick())
+        if self.is_stream and self.cache.allows_inventories:
+            add_loose_tree(self)
         for tree in self.trees:
-            directory.clear(tree)
+            directory.clear(tree, dead.get(tree.section, 0))
         self.oldest, self.newest, self.cursor, self.scan, self.is_damaged = {}, {}, None, None, False
         self.checksum = self.confirmed_hlc = self.noted_hlc = self.last_page_id = self.size = 0
         self.residents.hold(self)
@@ -298,6 +356,12 @@ cdef class ItemIndex(Resident):
         self.stamp = row.hlc
         return row.hlc
 
+    cdef int write_page(self, uint64_t id, bytes text) except -1:
+        if id:
+            return Resident.write_page(self, id, text)
+        self.write(self.root_key, text)
+        return 0
+
     cdef int write_root(self) except -1:
         cdef PagedTree tree
         cdef bytes cursor = self.cursor or b""
@@ -310,8 +374,13 @@ cdef class ItemIndex(Resident):
         at = put_text(put_u64(put_u64(at, self.confirmed_hlc), self.size), cursor)
         at = put_clock(put_clock(put_clock(at, self.cover), self.oldest), self.newest)
         cdef bytes root = start[:put_number(at, self.last_page_id) - <char*>start]
-        for tree in self.trees:
-            root += encode_children(tree.top)
+        cdef PagedTree loose = tree_of(self, LOOSE)
+        cdef list tops = [tree.top for tree in self.trees if tree is not loose]
+        for top in tops:
+            root += encode_children(top)
+        root += encode_dead(tops, loose is not None)
+        if loose is not None:
+            root += encode_children(loose.top) + encode_dead([loose.top])
         if not self.store.is_ingesting(self.stored_items):     # a crash may still take counted items away
             self.write(self.root_key, root)
             self.has_root = True
@@ -337,6 +406,68 @@ cdef class ItemIndex(Resident):
         watcher, self.watcher, self.scan = self.watcher, None, None
         if watcher is not None:
             (<Watcher>watcher).index_changed()
+
+
+cdef int take_top(PagedTree tree, Input* source) except -1:
+    tree.top.adopt(decode_children(tree.top.cache, source))
+    tree.top.add_up()
+    tree.size = tree.top.count
+    return 0
+
+
+cdef list item_trees(ItemIndex index):
+    """Return the trees of the records under the prefix: a sorted set's order lies under the index's id."""
+    return index.trees if index.is_stream else index.trees[:1]
+
+
+cdef PagedTree tree_of(ItemIndex index, char section):
+    """Return the tree of a section of the items, or None."""
+    if section == LOOSE and index.is_stream and len(index.trees) > 1:
+        return <PagedTree>index.trees[1]
+    return <PagedTree>index.trees[0] if section == TREE else None
+
+
+cdef PagedTree add_loose_tree(ItemIndex index):
+    index.trees.append(PagedTree(index, bytes([LOOSE]), False, False))
+    return index.trees[1]
+
+
+cdef int update_loose(ItemIndex index, bytes text, LiveItem old, LiveItem new) except -1:
+    """A very long name ends the tree, since no bound could split the pending entries of such a group."""
+    cdef PagedTree tree = tree_of(index, LOOSE)
+    if tree is None:
+        return 0
+    if len(text) > BOUND_BYTES_MAX:
+        return directory.unload_all(index.trees.pop())
+    return tree.adjust(0, text, None if old is None else old.value, None if new is None else new.value)
+
+
+cdef int count_survivors(ItemIndex index, dict before) except -1:
+    """The cover has grown from `before`, and ends only some items. If they are few among many dead records,
+    take their keys from the trees. Otherwise scan the prefix."""
+    cdef PagedTree tree
+    cdef list trees = item_trees(index), keys = None
+    cdef dict cover = index.cover
+    if sum([tree.size for tree in trees]) == index.size <= SIFTED_ITEMS_MAX and (
+            index.bytes <= SIFTED_BYTES_MAX and not index.is_damaged) and (
+            are_many(sum([dead_records.dead_in(tree.top) for tree in trees]), index.size)):
+        index.cover = before
+        try:
+            counted = index.counted_items()
+            keys = sorted([record_key(index.items, tree.section, number, text)
+                           for tree in trees for number, text, _ in counted[tree.section]])
+        except (StoreError, ValueError):   # a compaction may have dropped some of them
+            pass
+        index.cover = cover
+    if keys is None:
+        return index.count_again()
+    index.clear()
+    try:
+        index.count_up_to(keys, None)
+    except BaseException:
+        index.close()
+        raise
+    return 0
 
 
 cpdef bint is_within(dict one, dict other) except -1:

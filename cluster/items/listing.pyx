@@ -1,5 +1,6 @@
 """A walk that collects records of large collections, a bounded number at a time."""
 
+from cluster.items.liveness cimport Liveness
 from cluster.placement.keys cimport is_item_database
 from cluster.storage.store cimport Walk
 from cluster.versions.head cimport is_head
@@ -29,3 +30,25 @@ cdef class Listing(Walk):
             with gil:
                 self.versions.append(version_from(key[:key_bytes], row))
         return self.records_left > 0 and self.bytes_left > 0
+
+
+cdef class Recount(Listing):
+    """A Listing for an index. It leaves out what a cover has ended, and counts the `dead` records."""
+
+    cdef Liveness liveness
+    cdef readonly Py_ssize_t dead
+
+    def __init__(self, bytes start, bytes end, dict cover):
+        Listing.__init__(self, start, end)
+        self.liveness = Liveness(None, None)
+        self.liveness.use_cover(cover)
+
+    def sees_remains(self):
+        """An index counts what the store has, also while a lost range is being fetched."""
+        return True
+
+    cdef int take(self, const char* key, uint32_t key_bytes, const Row* row) except -1 nogil:
+        if row.tombstone or (not row.actor & 1 and self.liveness.is_covered(row)):
+            self.dead += 1
+            return 1
+        return Listing.take(self, key, key_bytes, row)

@@ -61,11 +61,15 @@ cdef class Liveness:
             return 0
         self.is_cover_final = not self.is_unsettled or renamed_hlc(head) >= claim.hlc
         self.is_live, cover = exists(head, self.line_hlc >> 16), cover_at(head, self.line_hlc >> 16)
-        # The items of further writers stay until the whole collection is dead.
-        for node, hlc in sorted(item_cover(head, cover).items(), reverse=True)[:COVERS_MAX]:
+        self.use_cover(item_cover(head, cover))
+        return 0
+
+    def use_cover(self, dict cover):
+        """Let `is_covered` go by a cover. The items of further writers stay until the collection is dead."""
+        self.count = 0
+        for node, hlc in sorted(cover.items(), reverse=True)[:COVERS_MAX]:
             self.nodes[self.count], self.hlcs[self.count] = node, hlc
             self.count += 1
-        return 0
 
     cdef int is_purged(self, const Row* row) except -1 nogil:
         """Return whether the record of an item, a leaf or a claim counts as thrown away."""

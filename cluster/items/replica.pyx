@@ -184,6 +184,8 @@ cdef class IndexedReplica(Replica):
                 index.update(key, old, new)
             except (StoreError, ValueError):
                 index.close()              # it has no root now, so its next use counts the items again
+        elif row != NULL and there == NULL:
+            index.note_dead(key, 1)
         if index.watcher is not None:
             index.watcher.item_applied(key, given, old, new)
         return TAKEN

@@ -11,17 +11,10 @@ from cluster.errors import DamagedStore, StoreError
 from cluster.items.index cimport ItemIndex
 from cluster.items.layout cimport stored_at
 
-from cluster.items.listing import Listing
+from cluster.items.listing import Recount
 
 KEYS_AT_ONCE, KEYS_PER_STEP = 1000, 400
 NO_ROOM_MS = 20
-
-
-class Recount(Listing):
-    """An index counts what the store has, also while a lost range is being fetched."""
-
-    def sees_remains(self):
-        return True
 
 
 cdef class Scan:
@@ -32,6 +25,7 @@ cdef class Scan:
     cdef bytes end, following              # of all items, and of those that are listed; None: no more
     cdef list keys                         # listed and not counted yet, ascending
     cdef set noted
+    cdef Py_ssize_t dead                   # the records that the walk has passed between those keys
     cdef readonly object error
     cdef public object wake                # called when it has ended, unless it is None
 
@@ -59,7 +53,7 @@ cdef class Scan:
 
     def walk(self):
         self.keys = None
-        self.env.walk(Recount(self.index.cursor, self.end), self.listed)
+        self.env.walk(Recount(self.index.cursor, self.end, self.index.cover), self.listed)
 
     def listed(self, listing):
         if self.index.scan is not self or listing.aborted:
@@ -67,6 +61,7 @@ cdef class Scan:
         if listing.error is not None:
             return self.fail(DamagedStore(f"IOERR {listing.error}"))
         self.keys, self.following = [version.key for version in listing.versions], listing.stopped_at
+        self.dead = listing.dead
         while self.noted:
             self.note(self.noted.pop())
         self.step()
@@ -80,6 +75,10 @@ cdef class Scan:
                 return
             some, self.keys = self.keys[:KEYS_PER_STEP], self.keys[KEYS_PER_STEP:]
             self.index.count_up_to(some, self.keys[0] if self.keys else self.following)
+            if some and self.dead:
+                share = self.dead * len(some) // (len(some) + len(self.keys))
+                self.dead -= share
+                self.index.note_dead(some[-1], share)
         except StoreError as error:
             return self.fail(error)
         except ValueError as error:

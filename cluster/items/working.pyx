@@ -10,7 +10,7 @@ from cluster.collections.fields cimport FEW, PAIRS, SHORT_BYTES, Fields
 from cluster.collections.named cimport Named
 from cluster.collections.sorted_set cimport number_of, stored_score
 from cluster.collections.tree cimport Place, Tree, item_at, reach, step
-from cluster.items.layout cimport LOOSE, TREE, LiveItem, live_item, subkey_of, text_of
+from cluster.items.layout cimport TREE, LiveItem, live_item, subkey_of, text_of
 from cluster.paging.paged_tree cimport encoded
 from cluster.placement.keys cimport PLACE_BYTES, item_prefix_bytes
 from cluster.versions.joining cimport item_cover
@@ -95,7 +95,7 @@ cdef class WorkingCopy(Watcher):
     cdef dict loose_items(self, dict staged):
         """Return the items of a stream that are no entries."""
         cdef dict loose = {} if self.unborn_hlc else {
-            text: value for _, text, value in self.index.read_range(LOOSE, (0, b""), None)}
+            text: value for _, text, value in self.index.read_loose()}
         loose.update({subkey: value for subkey, value in staged.items() if not subkey.startswith(b"x")})
         return {subkey: value for subkey, value in loose.items() if value is not None}
 

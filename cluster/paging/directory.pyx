@@ -1,14 +1,17 @@
 """Upkeep of a paged tree's directory (page.pyx) between commands: splitting, dropping and writing pages.
 
-It follows only the dirty pages, and runs once for all commands of a turn. As in a Tree, a page is dropped
-when it is empty and never merged before. Splitting a segment moves no record: it only adds a bound.
+It follows only the dirty pages, and runs once for all commands of a turn. A page is dropped when it is
+empty, and merged when it is small (merging.pyx). Splitting a segment moves no item: it only adds a bound.
 """
 
 from cluster.collections.prefetch cimport prefetch_line
 from cluster.collections.tree cimport Item, Node, Place, Tree, item_at, step
 from cluster.errors import NeedsDisk
+from cluster.paging.dead_records cimport dead_in, drop_inventory, narrow, pass_on, review, write_inventory
+from cluster.paging.inventory cimport Inventory, encode_dead
+from cluster.paging.merging cimport merge_branches, merge_segments
 from cluster.paging.page cimport BOUND_BYTES_MAX, encode_children, new_page
-from cluster.paging.paged_tree cimport item_bytes
+from cluster.paging.paged_tree cimport encoded, item_bytes
 from libc.stdint cimport int64_t, uint64_t
 
 cdef enum:
@@ -18,10 +21,11 @@ cdef enum:
 SEGMENT_ITEMS, SEGMENT_BYTES, BRANCH_CHILDREN = 128, 64 << 10, 16
 
 
-cdef int clear(PagedTree tree) except -1:
-    """Give a tree without items its one empty segment."""
+cdef int clear(PagedTree tree, int64_t dead=0) except -1:
+    """Give a tree without items its one empty segment, whose range has about so many `dead` records."""
     cdef Page segment = new_page(tree.top.cache, False)
     segment.items = Tree()
+    segment.dead_below = dead
     segment.weigh()
     tree.top.is_dirty = True
     return tree.top.adopt([segment])
@@ -66,13 +70,14 @@ cdef bytes bound_behind(Page segment, uint64_t number, bytes text):
 
 
 cdef int rebalance(PagedTree tree, list freed) except -1:
-    """Bring the dirty pages to their proper sizes. The ids of dropped branches are added to `freed`."""
+    """Bring the dirty pages to their proper sizes. The ids of dropped records are added to `freed`."""
     cdef Page top = tree.top, only
     if not top.is_dirty:
         return 0
+    cdef int64_t dead = 0 if top.count else dead_in(top)
     rebalance_children(tree, top, freed)
     if not top.children:
-        return clear(tree)
+        return clear(tree, dead)
     while len(top.children) > 2 * BRANCH_CHILDREN:
         top.adopt(branches_for(tree, top.children))
     while len(top.children) == 1 and (<Page>top.children[0]).children is not None:
@@ -92,10 +97,27 @@ cdef int rebalance_children(PagedTree tree, Page branch, list freed) except -1:
             pieces = (rebalanced_branch(tree, child, freed) if child.is_branch
                       else rebalanced_segment(tree, child))
             if pieces is not None:
+                if not pieces:
+                    pass_on(tree, branch, index, dead_in(child))
                 drop(child, freed)
                 branch.children[index:index + 1] = pieces
                 branch.adopt(branch.children)
+    if len(branch.children) > 1 and branch.cache.allows_inventories:
+        merge_children(tree, branch, freed)
+    for index in range(len(branch.children)):
+        child = <Page>branch.children[index]
+        if child.is_dirty and (child.dead or child.inventory is not None):
+            review(tree, child, freed)
     return 0
+
+
+cdef int merge_children(PagedTree tree, Page branch, list freed) except -1:
+    """The segments of a large tree merge late, so that emptying it seldom has to list their items."""
+    if (<Page>branch.children[0]).is_branch:
+        return merge_branches(tree, branch, BRANCH_CHILDREN, freed)
+    cdef int64_t quarters = 3 if branch is tree.top else 1
+    return merge_segments(tree, branch, max(<int64_t>SEGMENT_ITEMS * quarters // 4, 2),
+                          <int64_t>SEGMENT_BYTES * quarters // 4, freed)
 
 
 cdef list rebalanced_branch(PagedTree tree, Page branch, list freed):
@@ -115,8 +137,8 @@ cdef list rebalanced_segment(PagedTree tree, Page segment):
     parts = min(parts, segment.count)
     if parts < 2:
         if was_loaded and (segment is segment.parent.children[0] or segment is segment.parent.children[-1]):
-            segment.least = item_at(segment.items.at(0)).number
-            segment.most = item_at(segment.items.at(segment.count - 1)).number
+            if segment.inventory is None or (<Inventory>segment.inventory).pieces == 0:
+                narrow(segment)
         return None
     if not was_loaded:
         tree.records.must_not_wait = parts >= OVERDUE_PARTS
@@ -124,7 +146,7 @@ cdef list rebalanced_segment(PagedTree tree, Page segment):
             tree.load_segment(segment)
         except NeedsDisk:          # its next change tries again
             return None
-    cdef Cutter cutter = Cutter(tree, -(-segment.count // parts), was_loaded)
+    cdef Cutter cutter = Cutter(tree, -(-segment.count // parts), was_loaded, segment.inventory is not None)
     cdef Place place = segment.items.at(0)
     cdef Item* item
     while place.leaf != NULL:
@@ -133,7 +155,18 @@ cdef list rebalanced_segment(PagedTree tree, Page segment):
         item = item_at(place)
         cutter.add(item.number, <bytes>item.text, <object>item.value)
         step(&place)
-    return with_bound_of(segment, cutter.finish())
+    return with_bound_of(segment, with_dead_of(segment, cutter.finish()))
+
+
+cdef list with_dead_of(Page segment, list pieces):
+    """Share the estimates of a segment among its pieces. Those with an inventory are about to be counted."""
+    cdef Page piece
+    for piece in pieces:
+        piece.dead = segment.dead // len(pieces) if piece.inventory is None else 0
+        piece.is_dirty = True
+    (<Page>pieces[0]).dead_below = segment.dead_below
+    (<Page>pieces[-1]).dead_above = segment.dead_above
+    return pieces
 
 
 cdef inline void prefetch_items(const Node* leaf) noexcept:
@@ -155,6 +188,7 @@ cdef list with_bound_of(Page page, list pieces):
 cdef int drop(Page page, list freed) except -1:
     if page.is_branch:
         freed.append(page.id)
+    drop_inventory(page, freed)
     return page.unload()
 
 
@@ -179,14 +213,15 @@ cdef class Cutter:
 
     cdef PagedTree tree
     cdef int64_t items_max, bytes_max
-    cdef bint keeps_items
+    cdef bint keeps_items, makes_inventories
     cdef list segments
     cdef Page last
     cdef bytes last_text
 
-    def __init__(self, PagedTree tree, int64_t items_max, bint keeps_items):
+    def __init__(self, PagedTree tree, int64_t items_max, bint keeps_items, bint makes_inventories=False):
         self.tree, self.items_max, self.bytes_max = tree, items_max, SEGMENT_BYTES * 3 // 2
         self.keeps_items, self.segments = keeps_items, []
+        self.makes_inventories = makes_inventories
 
     cdef int add(self, uint64_t number, bytes text, object value) except -1:
         cdef int64_t size = item_bytes(text, value)
@@ -199,12 +234,15 @@ cdef class Cutter:
         self.last.count += 1
         self.last.bytes += size
         self.last.least, self.last.most, self.last_text = min(self.last.least, number), number, text
+        if self.makes_inventories:
+            (<Inventory>self.last.inventory).add(number, text, encoded(value), self.tree.copied_bytes_max)
         return self.last.items.put(number, text, value) if self.keeps_items else 0
 
     cdef int begin(self, uint64_t number, bytes text) except -1:
         self.last = new_page(self.tree.top.cache, False)
         self.last.low_number, self.last.low_text = number, text
         self.last.items = Tree() if self.keeps_items else None
+        self.last.inventory = Inventory() if self.makes_inventories else None
         self.segments.append(self.last)
         return 0
 
@@ -226,7 +264,7 @@ cdef bytes shortest_bound(bytes low, bytes high):
 
 
 cdef int write_branches(PagedTree tree) except -1:
-    """Write the dirty branches below the root. After a refusal the rest is still dirty."""
+    """Write the dirty branches and inventories below the root. After a refusal the rest is still dirty."""
     return write_below(tree, tree.top) if tree.top.is_dirty else 0
 
 
@@ -235,7 +273,9 @@ cdef int write_below(PagedTree tree, Page branch) except -1:
     for child in branch.children:
         if child.is_dirty and child.is_branch:
             write_below(tree, child)
-            tree.records.write_page(child.id, encode_children(child))
+            tree.records.write_page(child.id, encode_children(child) + encode_dead([child]))
+        elif child.is_dirty and child.inventory is not None:
+            write_inventory(tree, child)
         child.is_dirty = False
     return 0
 

@@ -4,7 +4,7 @@ A *segment* is a range of about 200 neighbouring items. Each item is a record of
 holds only the segment's bounds and size, and loading it is one range read. A *branch* lists up to 32 pages,
 and is one record. The sizes make ranks and indexes cost O(log n) without any item being read.
 
-    branch   := children:number child*
+    branch   := children:number child* [dead]        see inventory.pyx for `dead`
     child    := id:number count:number bytes:number low_number:number low_text:text [least:u64 most:u64]
 
 A child with id 0 is a segment. A key belongs to the last child whose lower bound is not above it, or else to
@@ -55,6 +55,15 @@ cdef class Page(Cached):
         self.children = self.items = self.overlay = None
         self.is_pinned = False
         return self.cache.release(self)
+
+    def correct_dead(self, int64_t counted):
+        """Take in how many dead records a segment has from `least` to `most`. The others that were expected
+        lie beyond those, or are gone, so half of them stay in the estimates."""
+        counted = max(counted, 0)
+        cdef int64_t missing = max(self.dead - counted, 0)
+        self.dead = counted
+        self.dead_below += missing // 4
+        self.dead_above += missing // 4
 
     cdef bint has_loaded_children(self) except -1:
         cdef Page child

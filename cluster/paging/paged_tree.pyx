@@ -3,7 +3,7 @@
 The five types keep their items in Trees, so with this one they work at any size without knowing it.
 
     by key       a point read, unless the item's segment is loaded; a write never loads the segment
-    by rank      down the directory (page.pyx), then one range read for the segment
+    by rank      down the directory (page.pyx), then one range read for the segment, or its inventory
     the length   is in the root
 
 Any read may raise NeedsDisk. Changes are only collected in `Records.changes`; the owner then writes them or
@@ -11,10 +11,13 @@ takes them back. The shape of the directory changes between commands (directory.
 """
 
 cimport cython
-from cluster.errors import StoreError
+from cluster.collections.tree cimport Item, item_at, step
+from cluster.errors import NeedsDisk, StoreError
+from cluster.paging.inventory cimport Inventory, are_many, replay, take_dead
 from cluster.paging.page cimport BOUND_BYTES_MAX, ITEM_OVERHEAD_BYTES, decode_children, new_page
 from cluster.versions.fields cimport Input
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from cpython.ref cimport Py_INCREF, Py_XDECREF, PyObject
 from libc.stdint cimport UINT64_MAX, uint8_t
 from libc.string cimport memcpy
 
@@ -49,12 +52,23 @@ cdef class Records(Cached):
         """Return the first `count` of those."""
         raise NotImplementedError
 
+    def records_passed(self):
+        """Return how many records the last `read_range` has passed, dead ones included."""
+        raise NotImplementedError
+
+    def count_records(self, char section, tuple start, tuple end, limit):
+        """Return how many it would pass, or any greater number if that is above the limit. Never waits."""
+        raise NotImplementedError
+
+    def may_add_inventory(self):
+        raise NotImplementedError
+
     cdef bytes read_page(self, uint64_t id):
-        """Return the record of a branch, or None."""
+        """Return the record of a branch or of a piece of an inventory, or None."""
         raise NotImplementedError
 
     cdef int write_page(self, uint64_t id, bytes text) except -1:
-        """Store a branch, or delete it with None."""
+        """Store such a record, or delete it with None."""
         raise NotImplementedError
 
     cdef object mismatch(self):
@@ -74,6 +88,7 @@ cdef class PagedTree(Tree):
     def __init__(self, Records records, bytes section, bint has_scores, bint is_index):
         self.records, self.section, self.has_scores, self.is_index = records, section[0], has_scores, is_index
         self.top = new_page(records.cache, True)
+        self.copied_bytes_max = SCORE_BYTES if is_index else 0
 
     # -- by key -------------------------------------------------------------------------------
 
@@ -152,6 +167,8 @@ cdef class PagedTree(Tree):
             return None
         cdef list found = []
         while True:                        # a segment at a time, so as not to pass the tombstones between two
+            if segment.inventory is not None:
+                return None
             start, end = bounds_of(segment)
             if segment.count and number <= segment.most:
                 found += self.records.read_first(self.section, max(start, (number, b"")), end,
@@ -216,11 +233,24 @@ cdef class PagedTree(Tree):
             segment = self.segment_for(number, text, NULL)
         if old is not None and segment.items is not None and not self.is_read_in_order:
             segment.unload()
-        return self.enter(segment, number, text, new, (new is not None) - (old is not None),
-                          item_bytes(text, new) - item_bytes(text, old))
+        cdef int64_t count = (new is not None) - (old is not None)
+        cdef int64_t gained_bytes = item_bytes(text, new) - item_bytes(text, old)
+        self.enter(segment, number, text, new, count, gained_bytes)
+        if segment.inventory is None:
+            return 0
+        cdef bytes stored = encoded(new)
+        if count or gained_bytes or 0 < len(stored) <= self.copied_bytes_max:
+            (<Inventory>segment.inventory).add(number, text, stored, self.copied_bytes_max)
+            if not segment.is_dirty:
+                self.resize(segment, 0, 0)
+        return 0
 
     cdef int enter(self, Page segment, uint64_t number, bytes text, object value, int64_t count,
                    int64_t gained_bytes) except -1:
+        if count < 0:
+            segment.dead += 1
+        elif count > 0 and segment.dead_below | segment.dead_above:
+            extend(self, segment, number, text)
         if segment.items is not None and value is None:
             segment.items.remove(number, text)
         elif segment.items is not None:
@@ -248,6 +278,36 @@ cdef class PagedTree(Tree):
         change.segment.unload()
         return self.resize(change.segment, -change.count, -change.bytes)
 
+    # -- inventories --------------------------------------------------------------------------
+
+    def widen(self, Page segment, int64_t dead):
+        """The bounds of a segment are about to take in so many dead records. If it will need an inventory,
+        begin that now, while its items can be read without passing them."""
+        if segment.inventory is None and self.records.keeps_dead and (
+                are_many(segment.dead + dead, segment.count) and self.records.may_add_inventory()):
+            if segment.items is None:
+                self.load_segment(segment)
+            self.begin_inventory(segment, segment.items)
+        segment.dead += dead
+
+    def begin_inventory(self, Page segment, Tree items not None):
+        """Make these items, which are those in the store, all of a segment's inventory. A first one also
+        narrows the bounds, which is all that a queue needs: `review` then drops it before it is written."""
+        cdef Inventory inventory = segment.inventory or Inventory()
+        cdef Place place = items.at(0)
+        cdef Item* item
+        if segment.inventory is None and segment.overlay is None and items.size:
+            segment.least = item_at(place).number
+            segment.most = item_at(items.at(items.size - 1)).number
+        inventory.restart()
+        while place.leaf != NULL:
+            item = item_at(place)
+            inventory.add(item.number, <bytes>item.text, encoded(<object>item.value), self.copied_bytes_max)
+            step(&place)
+        segment.inventory = inventory
+        self.resize(segment, 0, 0)
+        self.records.activate()
+
     # -- loading ------------------------------------------------------------------------------
 
     cdef int load_branch(self, Page branch) except -1:
@@ -259,18 +319,15 @@ cdef class PagedTree(Tree):
         source.at = <const uint8_t*>PyBytes_AS_STRING(text)
         source.end = source.at + len(text)
         children = decode_children(branch.cache, &source)
+        take_dead(children, &source)
         if sum([child.count for child in children]) != branch.count:
             raise self.records.mismatch()
         self.records.activate()
         return branch.adopt(children)
 
     cdef int load_segment(self, Page segment) except -1:
-        cdef Tree items = Tree()
-        cdef tuple item
-        start, end = bounds_of(segment)
-        if segment.least <= segment.most:
-            for item in self.records.read_range(self.section, start, end):
-                items.put(item[0], item[1], self.decoded(item[2]))
+        cdef Tree items = (items_in_range(self, segment) if segment.inventory is None
+                           else items_in_inventory(self, segment.inventory))
         for (number, text), value in (segment.overlay or {}).items():
             if value is None:
                 items.remove(number, text)
@@ -283,6 +340,27 @@ cdef class PagedTree(Tree):
         segment.items, segment.overlay, segment.is_used = items, None, True
         return segment.weigh()
 
+    def stored_items(self):
+        """Return [(number, text, stored value), ...] of all items, and leave the cache as it is."""
+        cdef list found = []
+        cdef Py_ssize_t rank
+        cdef Page segment
+        cdef Place place
+        cdef Item* item
+        while (rank := len(found)) < self.size:
+            segment = self.segment_at(&rank)
+            was_loaded = segment.items is not None
+            if not was_loaded:
+                self.load_segment(segment)
+            place = segment.items.at(0)
+            while place.leaf != NULL:
+                item = item_at(place)
+                found.append((item.number, <object>item.text, encoded(<object>item.value)))
+                step(&place)
+            if not was_loaded:
+                segment.unload()
+        return found
+
     cdef object decoded(self, bytes stored):
         cdef double score
         if stored is None or not self.has_scores:
@@ -291,6 +369,83 @@ cdef class PagedTree(Tree):
             raise ValueError("a stored score has eight bytes")
         memcpy(&score, PyBytes_AS_STRING(stored), SCORE_BYTES)
         return score
+
+
+cdef int extend(PagedTree tree, Page segment, uint64_t number, bytes text) except -1:
+    """A new item may move the bounds of its segment across the dead records that lie beyond them."""
+    cdef int64_t dead = 0
+    if number < segment.least or is_below(number, text, segment):
+        dead += segment.dead_below
+        segment.dead_below = 0
+    if number > segment.most:
+        dead += segment.dead_above
+        segment.dead_above = 0
+    if dead:
+        tree.widen(segment, dead)
+    return 0
+
+
+cdef Tree items_in_range(PagedTree tree, Page segment):
+    """Return the stored items of a segment. If they lie among many dead records, it gets an inventory."""
+    cdef Tree items = Tree()
+    cdef tuple item
+    if segment.least > segment.most:
+        return items
+    start, end = bounds_of(segment)
+    for item in tree.records.read_range(tree.section, start, end):
+        items.put(item[0], item[1], tree.decoded(item[2]))
+    segment.correct_dead(tree.records.records_passed() - items.size)
+    if are_many(segment.dead, items.size) and tree.records.may_add_inventory():
+        tree.begin_inventory(segment, items)
+    return items
+
+
+cdef Tree items_in_inventory(PagedTree tree, Inventory inventory):
+    """Return the stored items of a segment. All pieces that are not in memory are asked for together."""
+    cdef Tree items = Tree()
+    cdef list pieces = []
+    cdef uint64_t id
+    for id in range(inventory.id, inventory.id + inventory.pieces):
+        try:
+            pieces.append(tree.records.read_page(id))
+        except NeedsDisk:
+            pass
+    if <uint64_t>len(pieces) < inventory.pieces:
+        raise NeedsDisk
+    if None in pieces:
+        raise tree.records.mismatch()
+    for piece in pieces:
+        replay(piece, items)
+    replay(bytes(inventory.unwritten), items)
+    complete_values(tree, items)
+    inventory.was_read = True
+    return items
+
+
+cdef int complete_values(PagedTree tree, Tree items) except -1:
+    """Read the values that an inventory has not copied, all together, and decode scores."""
+    cdef Place place = items.at(0)
+    cdef Item* item
+    cdef bint is_pending = False
+    while place.leaf != NULL:
+        item = item_at(place)
+        step(&place)
+        stored = <object>item.value
+        if stored is True:
+            try:
+                stored = tree.records.read_item(tree.section, item.number, <bytes>item.text)
+            except NeedsDisk:
+                is_pending = True
+                continue
+        if stored is None:
+            raise tree.records.mismatch()
+        value = tree.decoded(stored)
+        Py_INCREF(value)
+        Py_XDECREF(item.value)
+        item.value = <PyObject*>value
+    if is_pending:
+        raise NeedsDisk
+    return 0
 
 
 cdef bytes encoded(object value):

@@ -37,6 +37,7 @@ COPIED_DOTS = 3
 # What waits for version 4 (release 0.5.0).
 SHARED_USERS = 4               # outside the standalone mode
 SHARED_LEVELS = 4
+INVENTORIES = 4
 CENTRE_RELAY = 4
 OMITTED_BODIES = 4
 GATHERED_STEPS = 4

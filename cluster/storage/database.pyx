@@ -199,6 +199,10 @@ cdef class Database:
 
     # -- collections: values of cluster/collections -------------------------------------------
 
+    def written_hlc(self, key):
+        """The timestamp of the last write of a key, of its deadline or of any item; None if it is absent."""
+        raise NotImplementedError
+
     def stored_bytes(self, key):
         """About how many bytes the value of a key takes, of any type and size; None for an absent key."""
         raise NotImplementedError

@@ -3,6 +3,8 @@
     prefix   = stored key with the top bit set | tag | id:u64
     item     = prefix | section | number:u64 | text  ->  value
     branch   = prefix | "d" | id:u64                 ->  see paging/page.pyx; id 0 is the root (residents.pyx)
+    piece    = prefix | "d" | id:u64                 ->  see paging/inventory.pyx
+    written  = prefix | "e" | 0:u64                  ->  nothing; see residents.pyx
     owner    = prefix | "f" | 0:u64                  ->  the stored key that RENAME has given it
 
     section   of            number              text          value
@@ -109,12 +111,26 @@ cdef class ItemRecords(Records):
         return self.read_first(section, start, end, 0)
 
     def read_first(self, char section, tuple start, tuple end, count):
+        first, last = self.keys_of_range(section, start, end)
         cdef list found = self.store.read_range(
-            self.key_of(section, start[0], start[1]),
-            self.key_of(section + 1, 0, b"") if end is None else self.key_of(section, end[0], end[1]),
-            len(self.prefix) + 1, self.is_synchronous(), count)
+            first, last, len(self.prefix) + 1, self.is_synchronous(), count)
         cdef Py_ssize_t i
         return [self.item_in(found[i], found[i + 1]) for i in range(0, len(found), 2)]
+
+    def keys_of_range(self, char section, tuple start, tuple end):
+        """Return the bounds of `read_range` as keys of the store."""
+        return (self.key_of(section, start[0], start[1]),
+                self.key_of(section + 1, 0, b"") if end is None else self.key_of(section, end[0], end[1]))
+
+    def records_passed(self):
+        return self.store.records_passed()
+
+    def count_records(self, char section, tuple start, tuple end, limit):
+        first, last = self.keys_of_range(section, start, end)
+        return self.store.count_records(first, last, limit)
+
+    def may_add_inventory(self):
+        return self.cache.allows_inventories and not self.store.is_full
 
     def all_items(self, bytes section):
         """Yield (number, text, stored value) of a section, without the directory. Waits for the disk."""

@@ -323,6 +323,15 @@ cdef class Keyspace(Database):
         residents.last = None
         return None
 
+    def written_hlc(self, bytes key):
+        cdef Record record = self.record(key)
+        if record is None:
+            return None
+        if record.type == "string":
+            return max(record.hlc, record.annotation)
+        prefix = location_of(head_of(record))
+        return max(record.hlc, 0 if prefix is None else self.shared.residents.at(prefix).written_hlc())
+
     def stored_bytes(self, bytes key):
         """About how many bytes the value of a key takes, or None."""
         cdef Record record = self.record(key)

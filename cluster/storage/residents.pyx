@@ -3,7 +3,7 @@
 A *resident* is an ordinary value (collections/) over paged trees (paging/), whose items are the records of
 item_records.pyx. Opening one reads a single record, the root, whatever its size:
 
-    root := changed:u64 last page id:number (the children of each tree's top branch)*
+    root := changed:u64 last page id:number (the children of each tree's top branch)* (their dead)*
 
 A command writes only its items. The directory is written once at the end of the turn, into the same frame of
 the log, so a pipeline pays for it once. To be safe even if that is refused, or the frame ends early, the
@@ -11,6 +11,9 @@ first change of a turn deletes the root. Without a root the directory is rebuilt
 
 DEL, SET and expiry do not tell a resident. So each new collection has a few others checked, and closes those
 that are dead: or they would fill the cache.
+
+A change that leaves the directory as it is writes no root. So that OBJECT IDLETIME knows of it after a
+restart, the first one in each half second writes an empty record, whose timestamp tells.
 """
 
 from contextlib import suppress
@@ -26,6 +29,7 @@ from cluster.collections.sorted_set import SortedSet
 from cluster.collections.stream import Stream
 from cluster.errors import DamagedStore, NeedsDisk, StoreError
 from cluster.paging cimport directory
+from cluster.paging.inventory cimport Inventory, encode_dead, take_dead
 from cluster.paging.page cimport BOUND_BYTES_MAX, decode_children, encode_children
 from cluster.paging.paged_tree cimport Change, PagedTree
 from cluster.placement.keys cimport ITEM_BIT
@@ -50,6 +54,8 @@ cdef enum:
     IDLE_MS = 60_000
     CHECKED_PER_NEW = 4
     UNCHECKED_BYTES_MAX = 128 << 10        # of the cache
+    WRITTEN_SECTION = 101          # b"e"
+    HALF_SECOND_SHIFT = 16 + 9     # of a timestamp
 
 BYTES_MAX, WHOLE_BYTES_MAX = 256 << 20, 1 << 40
 ITEMS_PER_PORTION, BYTES_PER_PORTION = 2000, 4 << 20
@@ -80,6 +86,14 @@ cdef inline Py_ssize_t record_bytes(bytes text, bytes value) except -1:
     return len(text) + BOUND_BYTES_MAX * (len(text) > BOUND_BYTES_MAX) + (0 if value is None else len(value))
 
 
+cdef inline bint is_time_due(Resident resident) noexcept:
+    """Return whether the store may lack a time of the resident's changes from this half second."""
+    cdef Shared shared = <Shared>resident.shared
+    cdef uint64_t now_hlc = max(shared.clock.last, shared.clock.now_ms << 16)
+    return now_hlc >> HALF_SECOND_SHIFT != resident.changed_hlc >> HALF_SECOND_SHIFT or (
+        resident.changed_hlc <= resident.residents.rolled_back_hlc)
+
+
 cdef class Resident(ItemRecords):
     """One large collection. `has_root` says whether the store holds a root that is true."""
 
@@ -108,6 +122,16 @@ cdef class Resident(ItemRecords):
             tree.top.adopt(decode_children(self.cache, &source))
             tree.top.add_up()
             tree.size = tree.top.count
+        for tree in self.trees:
+            take_dead(tree.top.children, &source)
+
+    def written_hlc(self):
+        """Return the time of the last write. `changed_hlc` may be that of a rollback. Raises NeedsDisk."""
+        root = self.read_page(0) if self.changed_hlc == self.saved_hlc else None
+        if root is None:
+            return self.changed_hlc
+        noted_hlc, _ = self.store.fetch_stamped(self.key_of(WRITTEN_SECTION, 0, b""))
+        return max(int.from_bytes(root[:8], "little"), noted_hlc)
 
     def read_owner(self):
         self.actor = 0 if self.read_item(OWNER_SECTION, 0, b"") is None else MOVED_ACTOR
@@ -220,9 +244,14 @@ cdef class Resident(ItemRecords):
         if self.has_root and self.is_dirty():
             self.write_page(0, None)
             self.has_root = False
+        elif self.has_root and is_time_due(self):
+            self.write_item(WRITTEN_SECTION, 0, b"", b"")
         for change in self.changes:
             self.changed_hlc = self.write_item(change.tree.section, change.number, change.text, change.stored)
             change.segment.is_pinned, change.segment.overlay = False, None
+            if change.segment.inventory is not None and (change.count or change.bytes):
+                (<Inventory>change.segment.inventory).add(
+                    change.number, change.text, change.stored, change.tree.copied_bytes_max)
         if self.is_stream:
             for subkey, text in changed.items():
                 if subkey[0] != c"x":
@@ -279,7 +308,7 @@ cdef class Resident(ItemRecords):
         cdef bytes root = start[:end - <char*>start]
         for tree in self.trees:
             root += encode_children(tree.top)
-        self.write_page(0, root)
+        self.write_page(0, root + encode_dead([tree.top for tree in self.trees]))
         self.has_root, self.saved_hlc = True, self.changed_hlc
         for tree in self.trees:
             tree.top.is_dirty = False
@@ -346,6 +375,7 @@ cdef class Residents:
     def __init__(self, shared):
         self.shared, self.held, self.active = shared, {}, []
         self.cache = PageCache(BYTES_MAX, WHOLE_BYTES_MAX)
+        self.cache.allows_inventories = True
 
     def __len__(self):
         return len(self.held)

@@ -129,6 +129,14 @@ cdef class Store:
         more records than that, tombstones included."""
         raise NotImplementedError
 
+    def records_passed(self):
+        """Return how many records the last of these reads has passed, tombstones included."""
+        raise NotImplementedError
+
+    def count_records(self, bytes start, bytes end, limit):
+        """Return how many records such a read would pass, but at most `limit` + 1. Raises NeedsDisk."""
+        raise NotImplementedError
+
     def scan(self, bytes start, bytes end):
         """Yield (key, value) of any number of live records with start <= key < end. Waits for the disk."""
         raise NotImplementedError

@@ -14,7 +14,7 @@ from engine.memory.memtable cimport Memtable
 from engine.memory.nodes cimport (
     ADDRESS_BYTES, Node, Reference, Run, address_in, compare_keys, key_of, prefetch, prefix_of,
 )
-from libc.stdint cimport uint32_t, uint64_t
+from libc.stdint cimport SIZE_MAX, uint32_t, uint64_t
 from libc.stdlib cimport free, malloc, qsort, realloc
 from libc.string cimport memcpy
 
@@ -37,14 +37,17 @@ cdef class MemtableOrder:
     def __init__(self, Memtable memtable):
         self.memtable, self.buckets = memtable, {}
 
-    def cursor(self, uint64_t sequence, bytes start, bytes end):
+    def cursor(self, uint64_t sequence, bytes start, bytes end, size_t enough=0):
         """Return a cursor over start <= key < end, or None if there is no such key. Both bounds must begin
-        with the same two bytes. The cursor is good until the next write."""
+        with the same two bytes. The cursor is good until the next write.
+
+        If the range has more than `enough` keys, the cursor may show any of them, but at least so many."""
         cdef int prefix = prefix_of(start, len(start))
         if self.memtable.heads == NULL or self.memtable.heads[prefix] == 0:
             return None
         cdef RangeCursor cursor = RangeCursor.__new__(RangeCursor)
         cursor.memtable, cursor.sequence, cursor.start, cursor.end = self.memtable, sequence, start, end
+        cursor.enough = enough or SIZE_MAX
         cursor.prefix = cursor.last_prefix = prefix
         cdef uint64_t settled = cursor.take_runs(self.memtable.heads[prefix], MOVABLE_RUNS)
         cdef BucketOrder bucket = self.buckets.get(prefix)
@@ -62,6 +65,7 @@ cdef class RangeCursor(MemtableCursor):
     """A cursor whose references are only those of one range."""
 
     cdef bytes start, end
+    cdef size_t enough
 
     cdef uint64_t take_runs(self, uint64_t head, int count) except? 0:
         """Take what is in range of the newest `count` runs, and return the head of the older ones."""
@@ -164,11 +168,13 @@ cdef class BucketOrder:
         cdef size_t first = 0, end, at
         for end in self.ends[1:]:
             at = self.place_of(cursor.start, first, end)
-            while at < end and is_below(self.nodes[at], cursor.end):
+            while at < end and cursor.count < cursor.enough and is_below(self.nodes[at], cursor.end):
                 cursor.take(self.nodes[at])
                 at += 1
             first = end
         for at in range(first, self.count):
+            if cursor.count >= cursor.enough:
+                break
             if at + PREFETCH < self.count:
                 prefetch(self.nodes[at + PREFETCH])
             cursor.take_if_inside(self.nodes[at])

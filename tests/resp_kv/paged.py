@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.paging import directory
+from cluster.paging import dead_records, directory, inventory
 from tests.resp_kv.rig import Rig
 
 
@@ -36,6 +36,8 @@ class PagedNode:
 def tiny_pages(monkeypatch):
     monkeypatch.setattr(directory, "SEGMENT_ITEMS", 2)
     monkeypatch.setattr(directory, "BRANCH_CHILDREN", 2)
+    monkeypatch.setattr(inventory, "DEAD_ALLOWED", 0)
+    monkeypatch.setattr(dead_records, "UNCHECKED_MAX", 3)
 
 
 @pytest.fixture

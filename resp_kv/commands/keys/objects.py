@@ -101,10 +101,10 @@ def refcount(client, args):
 
 @object_command("idletime", "2.2.3", "Gives the seconds since the last write.")
 def idletime(client, args):
-    record = client.keyspace.record(args[2])
-    if record is None:
+    written_hlc = client.keyspace.written_hlc(args[2])
+    if written_hlc is None:
         return None
-    return max(client.node.now_ms - (record.hlc >> HLC_LOGICAL_BITS), 0) // 1000
+    return max(client.node.now_ms - (written_hlc >> HLC_LOGICAL_BITS), 0) // 1000
 
 
 @object_command("freq", "4.0.0", "Access counts are not kept; an error, as in Redis without LFU.")

@@ -434,6 +434,18 @@ cdef class EngineStore(Store):
             self.meet(error)
             return self.read_range(start, end, skip, wait, count, dots, limit)
 
+    def records_passed(self):
+        return self.ranges.passed
+
+    def count_records(self, bytes start, bytes end, limit):
+        try:
+            return self.ranges.count(start, end, limit)
+        except engine_errors.NeedsDisk:
+            raise NeedsDisk from None
+        except (engine_errors.EngineError, OSError) as error:
+            self.meet(error)
+            return self.count_records(start, end, limit)
+
     def scan(self, bytes start, bytes end):
         following = start
         try:

@@ -8,7 +8,7 @@ from unittest.mock import patch
 
 from cluster.atomic import view
 from cluster.items import listing, scan
-from cluster.paging import directory
+from cluster.paging import directory, inventory
 from cluster.repair import fetch
 from tests.sim.clock import stream
 from tests.sim.scenario import draw_options
@@ -31,6 +31,7 @@ def tiny_pages(segment_items):
         yield
         return
     with (patch.multiple(directory, SEGMENT_ITEMS=segment_items, BRANCH_CHILDREN=2),
+          patch.object(inventory, "DEAD_ALLOWED", 0),
           patch.multiple(scan, KEYS_AT_ONCE=segment_items, KEYS_PER_STEP=8),
           patch.object(listing, "RECORDS_PER_WALK", 20),
           patch.object(fetch, "PARCEL_BYTES", 200 * segment_items),

@@ -9,18 +9,19 @@ are many, while its items are still cheap to read. A single node drops them with
 only a slow load or a merge makes an inventory, and it ends when the cache has made it needless.
 """
 
+from contextlib import suppress
+
 from cluster.collections.tree cimport item_at
 from cluster.errors import NeedsDisk
-from cluster.paging.inventory cimport DEAD_MAX, PIECES_MAX, Inventory, are_many, few_dead
+from cluster.paging.inventory cimport DEAD_MAX, PIECE_MARK, PIECES_MAX, Inventory, are_many, few_dead
 from cluster.paging.paged_tree cimport bounds_of
 
 cdef enum:
     OVERDUE_FACTOR = 4             # with so many times too many dead records, a load waits for the disk
     PIECE_BYTES_MAX = 4 << 20      # names that are longer together take more time than dead records do
+    INVENTORIES_PER_SORT = 8
 
-# The inventories that are written after a count has justified one. Counts also keep the memtable's order up
-# to date (engine/memory/bucket_order.pyx): with fewer, the slot's other keys would have to do that.
-UNCHECKED_MAX = 7
+UNCHECKED_MAX = 63                 # inventories that are written after a count has justified one
 
 
 # -- estimates ---------------------------------------------------------------------------------------
@@ -119,6 +120,8 @@ cdef bint needs_inventory(PagedTree tree, Page segment) except -1:
     cdef int64_t limit = segment.count + few_dead(segment.count), found
     if tree.records.unchecked_left:
         tree.records.unchecked_left -= 1
+        if tree.records.unchecked_left % INVENTORIES_PER_SORT == 0:
+            keep_sorted(tree, segment)
     else:
         start, end = bounds_of(segment)
         try:
@@ -131,6 +134,15 @@ cdef bint needs_inventory(PagedTree tree, Page segment) except -1:
         tree.records.unchecked_left = UNCHECKED_MAX
     segment.dead = DEAD_MAX
     return True
+
+
+cdef int keep_sorted(PagedTree tree, Page segment) except -1:
+    """Count an empty range. The memtable sorts its keys only for ranges (engine/memory/bucket_order.pyx), so
+    a tree that reads none would leave all that work to the other keys of its slot."""
+    start, _ = bounds_of(segment)
+    with suppress(NeedsDisk):
+        tree.records.count_records(tree.section, start, start, 0)
+    return 0
 
 
 cdef int drop_inventory(Page segment, list freed) except -1:
@@ -149,7 +161,7 @@ cdef int write_inventory(PagedTree tree, Page segment) except -1:
         return 0
     assert inventory.pieces < PIECES_MAX
     if inventory.id == 0:
-        inventory.id = tree.records.last_page_id + 1
+        inventory.id = (<uint64_t>PIECE_MARK << 56) + tree.records.last_page_id + 1
         tree.records.last_page_id += PIECES_MAX
-    tree.records.write_page(inventory.id + inventory.pieces, bytes(inventory.unwritten))
+    tree.records.write_page(inventory.id + inventory.pieces, inventory.next_piece())
     return inventory.note_written()

@@ -5,11 +5,14 @@ leave them out. An inventory is a short log. Its first *piece* has all items, an
 segment adds a piece with those changes. When these outweigh the first piece, the log begins again. So a
 change costs a constant amount, and a load at most about twice the live items.
 
-    piece     := entry*                        a record like a branch; the ids of pieces are consecutive
+    piece     := version:number entry*         a record like a branch; the ids of pieces are consecutive
     entry     := number:u64 text:text kind:number [value]
     kind      := 0: removed | 1: the value is only in the item's record | 2 + the length of the value
     dead      := 0 | 1 (below:number within:number above:number reference)*      for each child of a branch
-    reference := 0 | id:number pieces:number records:number first_bytes:number later_bytes:number
+    reference := 0 | id version pieces records first_bytes later_bytes          all numbers
+
+On a cluster, compaction drops a piece once it may drop the dead records of that time, which can uncover an
+earlier version of the piece. A load that misses one reads the range instead.
 
 dead_records.pyx decides which segments have one. `dead` stands behind all that earlier releases read of a
 branch or root. They drop it when they change an item there, so a single node can go back and forth.
@@ -34,7 +37,7 @@ cdef enum:
 cdef enum:
     PIECES_DUE = 48                # the rest is for turns in which the segment is not in memory
     SPARE_BYTES = 1024
-    DEAD_BYTES_MAX = 3 * 2 + 5 * 10        # for one child
+    DEAD_BYTES_MAX = 3 * 2 + 6 * 10        # for one child
 
 DEAD_ALLOWED = 256                 # in a segment, beyond one for each item. Tests lower it.
 
@@ -60,9 +63,28 @@ cdef class Inventory:
             memcpy(at, PyBytes_AS_STRING(stored), copied_bytes)
         return 0
 
+    cdef bytes next_piece(self):
+        cdef char[10] start
+        cdef bytes version = start[:put_number(start, self.version) - <char*>start]
+        return version + bytes(self.unwritten)
+
+    cdef bint replay(self, bytes piece, Tree items) except -1:
+        """Apply a piece to a Tree of stored values, in which True stands for one that was not copied. Return
+        False if the piece is None or of another version. Raises Malformed."""
+        cdef Input source
+        if piece is None:
+            return False
+        source.at = <const uint8_t*>PyBytes_AS_STRING(piece)
+        source.end = source.at + len(piece)
+        if take_number(&source) != self.version:
+            return False
+        apply_entries(source, items)
+        return True
+
     cdef int restart(self) except -1:
         """Become empty, and keep the ids."""
         self.pieces = self.first_bytes = self.later_bytes = 0
+        self.version += 1
         self.was_read = False
         return PyByteArray_Resize(self.unwritten, 0)
 
@@ -92,12 +114,8 @@ cdef int64_t few_dead(int64_t live) except -1:
     return live + <int64_t>DEAD_ALLOWED // 4
 
 
-cdef int replay(bytes piece, Tree items) except -1:
-    """Apply a piece to a Tree of stored values. True stands for one that was not copied. Raises Malformed."""
-    cdef Input source
+cdef int apply_entries(Input source, Tree items) except -1:
     cdef uint64_t number, kind
-    source.at = <const uint8_t*>PyBytes_AS_STRING(piece)
-    source.end = source.at + len(piece)
     while source.at < source.end:
         number = take_u64(&source)
         text = take_text(&source)
@@ -163,7 +181,8 @@ cdef char* put_inventory(char* at, Inventory inventory) noexcept:
     """Write the reference to an inventory that is written, or to None."""
     if inventory is None:
         return put_number(at, 0)
-    at = put_number(put_number(put_number(at, inventory.id), inventory.pieces), inventory.records)
+    at = put_number(put_number(at, inventory.id), inventory.version)
+    at = put_number(put_number(at, inventory.pieces), inventory.records)
     return put_number(put_number(at, inventory.first_bytes), inventory.later_bytes)
 
 
@@ -174,6 +193,7 @@ cdef Inventory take_inventory(Input* source):
         return None
     cdef Inventory inventory = Inventory.__new__(Inventory)
     inventory.id = id
+    inventory.version = take_number(source)
     inventory.pieces = take_number(source)
     inventory.records = take_number(source)
     inventory.first_bytes = take_number(source)

@@ -13,7 +13,7 @@ takes them back. The shape of the directory changes between commands (directory.
 cimport cython
 from cluster.collections.tree cimport Item, item_at, step
 from cluster.errors import NeedsDisk, StoreError
-from cluster.paging.inventory cimport Inventory, are_many, replay, take_dead
+from cluster.paging.inventory cimport Inventory, are_many, take_dead
 from cluster.paging.page cimport BOUND_BYTES_MAX, ITEM_OVERHEAD_BYTES, decode_children, new_page
 from cluster.versions.fields cimport Input
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -327,7 +327,7 @@ cdef class PagedTree(Tree):
 
     cdef int load_segment(self, Page segment) except -1:
         cdef Tree items = (items_in_range(self, segment) if segment.inventory is None
-                           else items_in_inventory(self, segment.inventory))
+                           else items_in_inventory(self, segment))
         for (number, text), value in (segment.overlay or {}).items():
             if value is None:
                 items.remove(number, text)
@@ -400,9 +400,10 @@ cdef Tree items_in_range(PagedTree tree, Page segment):
     return items
 
 
-cdef Tree items_in_inventory(PagedTree tree, Inventory inventory):
+cdef Tree items_in_inventory(PagedTree tree, Page segment):
     """Return the stored items of a segment. All pieces that are not in memory are asked for together."""
     cdef Tree items = Tree()
+    cdef Inventory inventory = segment.inventory
     cdef list pieces = []
     cdef uint64_t id
     for id in range(inventory.id, inventory.id + inventory.pieces):
@@ -412,11 +413,13 @@ cdef Tree items_in_inventory(PagedTree tree, Inventory inventory):
             pass
     if <uint64_t>len(pieces) < inventory.pieces:
         raise NeedsDisk
-    if None in pieces:
-        raise tree.records.mismatch()
+    pieces.append(inventory.next_piece())
     for piece in pieces:
-        replay(piece, items)
-    replay(bytes(inventory.unwritten), items)
+        if not inventory.replay(piece, items):     # a compaction has dropped it
+            items = items_in_range(tree, segment)
+            tree.begin_inventory(segment, items)
+            tree.records.unchecked_left = 0
+            return items
     complete_values(tree, items)
     inventory.was_read = True
     return items

@@ -15,6 +15,7 @@ Hints go once their whole database has been flushed, since the absent replica ge
 from functools import partial
 
 from cluster.items.liveness cimport Liveness
+from cluster.paging.inventory cimport PIECE_MARK
 from cluster.placement.keys cimport (
     DATABASE_AT, ITEM_BIT, KIND_BYTES, PREFIX_BYTES, SLOTS, WHOLE, head_key_bytes, is_item_database,
     item_prefix_bytes, owner_of)
@@ -102,7 +103,9 @@ cdef class ClusterItemFilter(Filter):
         return hlc < self.flushed_hlcs[database]
 
     cdef int drops_index(self, const Entry* e) except -1 nogil:
-        return (e.hlc < self.liveness.line_hlc and not self.liveness.is_live) or self.has_later_root(e)
+        if e.hlc < self.liveness.line_hlc and (not self.liveness.is_live or is_inventory(e)):
+            return 1
+        return self.has_later_root(e)
 
     cdef int has_later_root(self, const Entry* e) except -1 nogil:
         cdef Entry root
@@ -116,6 +119,13 @@ cdef class ClusterItemFilter(Filter):
                     root.value_bytes >= ROOT_ID_AT + ID_BYTES):
                 self.root_id, self.root_hlc = load64(root.value + ROOT_ID_AT), root.hlc
         return e.hlc < self.root_hlc and prefix64(e.key + size + 1, ID_BYTES) != self.root_id
+
+
+cdef inline bint is_inventory(const Entry* e) noexcept nogil:
+    """Return whether a record of an index is a piece of an inventory, which goes with the dead items."""
+    cdef size_t section_at = item_prefix_bytes(e.key) + 1 + ID_BYTES
+    return e.key_bytes == section_at + 1 + ID_BYTES and e.key[section_at] == c"d" and (
+        <uint8_t>e.key[section_at + 1] == PIECE_MARK)
 
 
 def version_in(Probe probe, bytes key):

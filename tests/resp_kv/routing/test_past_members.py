@@ -171,13 +171,12 @@ def test_a_directory_of_an_earlier_cluster_version_becomes_cheap(nodes, history)
 def test_inventories_end_with_the_dead_records(nodes):
     members = Members(nodes.clients[0].run)
     deleted(members)
+    assert index_records(nodes, 0, b"k") > 1
     repair(nodes, 3)
     purge(nodes)
-    assert index_records(nodes, 1, b"k") > 1
-    for _ in range(40):
-        nodes.clients[0].run("SREM", "k", *range(members.first + 1, members.end))
-        nodes.clients[0].run("SADD", "k", *range(members.first + 1, members.end))
-    assert index_records(nodes, 1, b"k") == 1
+    assert index_records(nodes, 0, b"k") == 1
+    assert passed_when_cold(nodes, members.use) < PASSED_MAX
+    assert index_records(nodes, 0, b"k") == 1
 
 
 @pytest.mark.parametrize("lines", [["RPUSH k" + " v" * 100, "LPOP k 99"], ["XADD k MAXLEN 100 * f v"] * 50],

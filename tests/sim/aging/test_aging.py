@@ -18,10 +18,8 @@ IN_CI = {
     "spread-down": ("sessions", "list-large", "connections"),
     "whole-down": ("keys-scanned", "flushes", "hash-large", "fields-small", "set-refilled", "json-large"),
 }
-# These miss the goal, because a segment gets an inventory only after many removals (decision 0089).
+# A compaction falls into the last unit, and the records that it merges count as passed.
 KNOWN_MISSES = {
-    ("whole", "zset-large"): {"stored_bytes"},
-    ("spread", "consumers-small"): {"stored_records"},
     ("whole-down", "hash-large"): {"passed_records"},
 }
 CASES = [pytest.param(setup, name, marks=() if name in IN_CI[setup] else pytest.mark.long)
@@ -44,7 +42,7 @@ def misses_of(tmp_path, monkeypatch):
 def test_ten_units_of_history_cost_what_one_did(misses_of, setup, name):
     found = misses_of(setup, ROWS[name])
     if found.keys() == KNOWN_MISSES.get((setup, name)):
-        pytest.xfail(f"inventories cost more than a young collection does: {found}")
+        pytest.xfail(f"a compaction is counted: {found}")
     assert found == {}
 
 

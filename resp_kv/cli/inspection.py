@@ -42,7 +42,7 @@ def salvage(directory, target, as_json=False):
             result = salvage_directory(str(directory), str(stage))
             result.lost += copy_small_files(directory, stage)
             if result.lost:
-                note_losses(stage)
+                note_losses(directory, stage)
     except (errors.EngineError, OSError) as error:
         raise Failure(error) from None
     summary = f"{target}: {result.recovered} entries, older versions and deletes included"

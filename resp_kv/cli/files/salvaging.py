@@ -13,6 +13,7 @@ from resp_kv.member.users.saved import FILE as USERS_FILE
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 from resp_kv.shell.identity import Identity, IdentityError
 from resp_kv.shell.storage.own_files import SALVAGED, SMALL_FILES, SUPERBLOCK_FILE, UNSYNCED_FILE
+from resp_kv.shell.storage.roots import delete_roots
 
 
 def copy_small_files(source: Path, target: Path) -> list[Loss]:
@@ -37,8 +38,11 @@ def copy_small_files(source: Path, target: Path) -> list[Loss]:
     return lost
 
 
-def note_losses(folder: Path) -> None:
-    """Keep a member from vouching for the absence of what it has lost. Raises OSError."""
+def note_losses(source: Path, folder: Path) -> None:
+    """Have large collections counted again, and keep a member from vouching for the absence of what it has
+    lost. Raises EngineError and OSError."""
+    if (source / IDENTITY_FILE).exists():      # a program that embeds the engine has keys of its own
+        delete_roots(folder)
     if (folder / DOCUMENT_FILE).exists():
         (folder / UNSYNCED_FILE).write_bytes(SALVAGED)
 

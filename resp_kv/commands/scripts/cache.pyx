@@ -27,6 +27,7 @@ cdef enum:
     SHA_BYTES = 40
     OVERHEAD_BYTES = 300               # of a Script and its entries
     UNLOADED_DIVISOR = 4               # of `bytes_max`, for each of the first two pools
+    RESERVE_DIVISOR = 20               # of each limit, for the first pool when the last one is full
     MANY_EVALUATED = 500               # as many as Redis keeps
     MANY_EVALUATED_BYTES_MAX = 4 << 20     # of a pool that has more
 
@@ -138,8 +139,8 @@ cdef class ScriptCache:
             self.evict_from(loaded)
         while exceeds(unspecified, SCRIPTS_MAX, unloaded_bytes_max):
             self.evict_from(unspecified)
-        while exceeds(evaluated, SCRIPTS_MAX - len(loaded.scripts),
-                      min(unloaded_bytes_max, self.bytes_max - loaded.size)):
+        while exceeds(evaluated, room_beside(len(loaded.scripts), SCRIPTS_MAX),
+                      min(unloaded_bytes_max, room_beside(loaded.size, self.bytes_max))):
             self.evict_from(evaluated)
         while len(evaluated.scripts) > MANY_EVALUATED and evaluated.size > MANY_EVALUATED_BYTES_MAX:
             self.evict_from(evaluated)
@@ -193,6 +194,12 @@ cdef Pins new_pins(ScriptCache cache):
 
 cdef inline bint exceeds(Pool pool, Py_ssize_t count_max, Py_ssize_t bytes_max) except -1:
     return len(pool.scripts) > 1 and (len(pool.scripts) > count_max or pool.size > bytes_max)
+
+
+cdef inline Py_ssize_t room_beside(Py_ssize_t loaded, Py_ssize_t limit) except -1:
+    """Return how much of a limit the scripts of EVAL have. Loaded ones may fill it for good, and clients
+    such as ioredis rely on EVALSHA after one EVAL, so there is a reserve beyond it."""
+    return max(limit - loaded, limit // RESERVE_DIVISOR)
 
 
 cdef inline Py_ssize_t size_of(Script script) except -1:

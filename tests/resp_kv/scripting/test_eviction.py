@@ -80,6 +80,20 @@ def test_loaded_scripts_go_only_when_they_alone_fill_the_memory(rig, little_memo
     assert rig.run("SCRIPT", "EXISTS", *shas) == [0] + [1] * 9
 
 
+@pytest.mark.parametrize("size", [10, 20_000], ids=["by their number", "by their bytes"])
+def test_loaded_scripts_that_fill_the_cache_leave_room_for_eval(rig, little_memory, monkeypatch, size):
+    """ioredis sends a script once with EVAL, and from then on its SHA-1, also in transactions."""
+    monkeypatch.setattr(cache, "SCRIPTS_MAX", 120)
+    for number in range(121):
+        rig.run("SCRIPT", "LOAD", FORMS["string"](number, size))
+    evicted = rig.node.stats.evicted_scripts
+    texts = [f"{FORMS['string'](number, 5000)} return {number}".encode() for number in range(6)]
+    for text in texts:
+        rig.run("EVAL", text, 0)
+    assert [rig.run("EVALSHA", sha1(text), 0) for text in texts] == list(range(6))
+    assert rig.node.stats.evicted_scripts == evicted > 0
+
+
 @pytest.mark.parametrize("ending", ["EXEC", "DISCARD", "RESET", None])
 @pytest.mark.parametrize("is_loaded_later", [False, True])
 def test_a_queued_script_is_pinned_until_its_transaction_ends(rig, few_scripts, ending, is_loaded_later):

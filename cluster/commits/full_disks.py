@@ -10,6 +10,7 @@ if the others have room. Otherwise each refused write would cost an election, an
 Wrong knowledge costs just that, since each replica judges an entry by itself.
 """
 
+from collections.abc import Callable
 from typing import Any
 
 from cluster.bus.wire import frame_of
@@ -23,13 +24,16 @@ MOST_ARE_FULL = ("MISCONF writes are refused: too many replicas of this key have
 
 
 class FullDisks:
-    """`leaders` is {group: Leader} of this node."""
+    """`leaders` is {group: Leader} of this node. The shell sets `describe_dead_data`. Replicas hold much the
+    same, so a refusal for the sake of others gives this node's estimate."""
 
     def __init__(self, coordinator: Any, leaders: dict[int, Any]) -> None:
         self.env, self.roster, self.replica = coordinator.env, coordinator.roster, coordinator.replica
         self.leaders = leaders
         self.until_ms: dict[int, int] = {}     # of the other members that are full
         self.has_told_full = False
+        self.describe_dead_data: Callable[[], str] = str
+        self.refusal = MOST_ARE_FULL
 
     def tick(self) -> None:
         is_full, now_ms = self.env.store.is_full, self.env.monotonic_ms
@@ -47,6 +51,9 @@ class FullDisks:
                 for leader in self.leaders.values():
                     leader.election.forget_target(member)
             self.until_ms[member] = self.env.monotonic_ms + EXPIRY_MS
+            if dead_data := self.describe_dead_data():
+                name = self.roster.name_of(self.roster.me)
+                self.refusal = f"{MOST_ARE_FULL}. On the replica {name}: {dead_data}"
         else:
             self.until_ms.pop(member, None)
 
@@ -65,7 +72,7 @@ class FullDisks:
             self.replica.admit(versions)
         elif not all(map(self.has_room, plan.replicas)) and not self.most_have_room(plan, level) and (
                 not only_remove(self.replica, versions)):
-            raise DiskFull(MOST_ARE_FULL)
+            raise DiskFull(self.refusal)
 
     def is_logged(self, version: Any) -> bool:
         """Return whether a Version belongs to an entry that this replica holds."""

@@ -4,11 +4,11 @@ import os
 import time
 
 import pytest
-import redis
 
 from tests.e2e.cluster import accepted
 from tests.e2e.server import eventually
 from tests.e2e.test_advice import at, run
+from tests.e2e.test_bad_disk import leads
 from tests.e2e.test_dead_data import fill as add_strings
 from tests.e2e.test_full_disk import (
     VALUE_BYTES,
@@ -66,8 +66,9 @@ def test_no_write_is_refused_while_sessions_expire(tmp_path, database, disk_mb, 
 
 @pytest.mark.parametrize("database, restarts", [(1, False), pytest.param(0, True, marks=pytest.mark.long)])
 def test_a_disk_that_is_full_of_expired_values_recovers_by_itself(tmp_path, database, restarts):
+    """The sessions must outlast the filling, or the ballast would take the room that they free."""
     def add_session(pipeline, number):
-        pipeline.set(f"session:{number}", os.urandom(VALUE_BYTES), ex=15)
+        pipeline.set(f"session:{number}", os.urandom(VALUE_BYTES), ex=30)
         return number
 
     with nodes_on_small_disks(tmp_path, 3) as (nodes, cluster):
@@ -84,18 +85,34 @@ def test_a_disk_that_is_full_of_expired_values_recovers_by_itself(tmp_path, data
 
 def test_the_error_of_a_full_disk_names_the_absent_node(tmp_path):
     with nodes_on_small_disks(tmp_path, 3) as (nodes, cluster):
-        client = lose_one(cluster, 1)
+        lose_one(cluster, 1)
         fill(nodes, add_item, 1)
         keep_full(nodes[:2])
         held = f"held for the absent node {at(nodes[2])}"
         code, said = run("reclaim", "--at", at(nodes[0]))
         assert code == 2 and "on 2 nodes" in said and held in said, said
 
-        def is_explained():
+        def refusals():
             keep_full(nodes[:2])
-            try:
-                return not client.set("more", "value")
-            except redis.ResponseError as error:
-                return "Dead data takes about" in str(error) and held in str(error)
+            return [link.ask(b"RPUSH", b"more", b"value").decode() for link in links]
 
+        cluster.use_database(1)
+        links = [node.link() for node in nodes[:2]]
+        eventually(lambda: any("Dead data takes about" in text and held in text for text in refusals()))
+
+
+@pytest.mark.long
+def test_a_leader_with_room_gives_its_estimate_for_full_replicas(tmp_path):
+    def is_explained():
+        keep_full([follower])
+        text = link.ask(b"RPUSH", b"more", b"value").decode()
+        return f"On the replica {at(leader)}: Dead data takes" in text and f"node {at(nodes[2])}" in text
+
+    with nodes_on_small_disks(tmp_path, 3) as (nodes, cluster):
+        client = lose_one(cluster, 1)
+        eventually(lambda: accepted(lambda: client.rpush("more", "value")))
+        follower, leader = sorted(nodes[:2], key=leads)
+        add_strings(leader.client(), "missed", 1)
+        cluster.use_database(1)
+        link = leader.link()
         eventually(is_explained)

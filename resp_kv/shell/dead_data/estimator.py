@@ -47,6 +47,9 @@ class Estimator:
         """Return the sizes of the last estimate, with what holds them now."""
         return self.sizes if self.replicas is None else self.replicas.explain(self.sizes)
 
+    def summary(self) -> str:
+        return self.latest().summary()
+
     def stats(self) -> dict[str, int | str]:
         return self.latest().fields() | {"dead_estimates": self.count,
                                          "dead_estimates_cpu_usec": int(self.cpu_s * 1e6)}
@@ -87,8 +90,9 @@ class Estimator:
         logged_less_stored = self.engine.written_position - self.stored_bytes() - snapshot_bytes
         is_member = self.replicas is not None and self.replicas.cluster_version > 0
         sample = Sample(self.engine, self.sampled_limits, self.expiry_ms(), now_ms << 16 if is_member else 0)
+        sample.should_end = lambda: self.background.stopping
         try:
-            cpu_s = await self.loop.run_in_executor(self.background.compactors, cpu_time_of, sample.run)
+            cpu_s = await self.loop.run_in_executor(self.background.sampler, cpu_time_of, sample.run)
         finally:
             sample.close()
         sample.sizes["snapshot"] = snapshot_bytes

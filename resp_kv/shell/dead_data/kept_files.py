@@ -15,7 +15,8 @@ SUFFIXES = (".sst", ".log", ".ingested")
 
 def kept_files(directory: str, tables: list[Any]) -> tuple[Counter[str], dict[int, str]]:
     """Return the bytes of these files by kind, and for the number of each of the `tables` that such a folder
-    shares, its kind. A file with several links counts once."""
+    shares, its kind. A file with several links counts once. A replaced table counts even while its
+    removal is still to come, since that starts no new sample."""
     sizes: Counter[str] = Counter()
     sharers: dict[int, str] = {}
     kept = [(kind, about) for kind, folder in FOLDERS.items()
@@ -23,7 +24,8 @@ def kept_files(directory: str, tables: list[Any]) -> tuple[Counter[str], dict[in
     if not kept:
         return sizes, sharers
     numbers = {os.path.basename(table.path): table.number for table in tables}
-    counted = {about.st_ino: numbers.get(name) for name, about in files_in(directory)}
+    counted = {about.st_ino: numbers.get(name) for name, about in files_in(directory)
+               if name in numbers or not name.endswith(".sst")}
     for kind, about in kept:
         if about.st_ino not in counted:
             counted[about.st_ino] = None

@@ -17,7 +17,7 @@ from resp_kv.shell.storage.reclaimer import Pass
 ROOM_SHARE = 0.75                  # of the room after the last pass, below which the next one is due
 GARBAGE_SHARE_MIN = 0.05
 GAIN_BYTES_MIN = 1 << 20
-REPAIR_REST = 1.0                  # times as long as the last reclamation took
+REPAIR_REST_MAX = 64               # times as long as the last reclamation took
 
 
 class Pressure:
@@ -29,6 +29,8 @@ class Pressure:
         self.is_due = asyncio.Event()
         self.most_room_bytes = 0           # since the last pass began
         self.reclaimable_bytes = 0         # by the last estimate
+        self.repair_rest = 1
+        self.expected_freed_bytes = 0.0    # what the count of freed bytes reaches if the last rounds help
         space.on_growth = self.look
         reclamation.estimator.on_estimate = self.on_estimate
 
@@ -54,11 +56,16 @@ class Pressure:
         if has_grown and estimate.reclaimable_bytes >= worthwhile:
             self.is_due.set()
         if estimate.awaiting_bytes >= worthwhile and estimate.waits_for == "repair":
-            self.hasten_proof()
+            self.hasten_proof(estimate.awaiting_bytes)
 
-    def hasten_proof(self) -> None:
+    def hasten_proof(self, awaiting_bytes: int) -> None:
+        """The rest doubles after each run that has freed little, or rounds in vain would never end."""
         last = self.reclamation
-        if not last.is_running and last.loop.time() >= last.ended_s + REPAIR_REST * last.took_s:
+        has_helped = last.freed_bytes >= self.expected_freed_bytes
+        rest = 1 if has_helped else min(REPAIR_REST_MAX, 2 * self.repair_rest)
+        if not last.is_running and last.loop.time() >= last.ended_s + rest * last.took_s:
+            self.repair_rest = rest
+            self.expected_freed_bytes = last.freed_bytes + GARBAGE_SHARE * awaiting_bytes
             last.start(self.garbage_share())
 
     def garbage_share(self) -> float:

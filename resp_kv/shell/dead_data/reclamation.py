@@ -85,6 +85,8 @@ class Reclamation:
         if await self.compact(share):
             await self.compact(share)
         self.enter("estimating")
+        if not self.background.stopping:   # replaced files are removed by these threads, in turn
+            await self.loop.run_in_executor(self.background.compactors, lambda: None)
         await estimator.refresh()
         self.freed_bytes += max(0, estimator.logged_less_stored - before)
 

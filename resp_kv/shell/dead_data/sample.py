@@ -9,7 +9,7 @@ the error is a share of all tables, not of their dead part.
 """
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from cluster.versions.fields import Malformed
@@ -39,6 +39,7 @@ class Sample:
         self.next_deadline_ms = self.last_deadline_ms = 0
         self.kept_bytes = 0
         self.is_partial = False
+        self.should_end: Callable[[], bool] = lambda: False    # asked before each block
 
     def run(self) -> None:
         """What cannot be read counts as live, and sets `is_partial`. The scrub reports damage."""
@@ -60,13 +61,16 @@ class Sample:
         classifier = Classifier(self.probe(), owners, self.limits, self.now_ms, self.items_hlc)
         for table, offsets, weight in places_in(tables):
             try:
-                blocks = classifier.of_blocks(table, offsets)
+                blocks = classifier.of_blocks(table, (each for each in offsets if not self.should_end()))
             except UNREADABLE:
                 self.is_partial = True
                 continue
             if table.number in sharers:    # a rewrite would free nothing
                 blocks[sharers[table.number]] = blocks.pop("reclaimable")
             self.add(blocks, weight)
+        if self.should_end():
+            self.is_partial = True
+            return
         self.read_memtables(classifier)
         self.next_deadline_ms = classifier.next_deadline_ms
         self.last_deadline_ms = classifier.last_deadline_ms

@@ -8,6 +8,7 @@ back is installed on the loop in microseconds.
     sync        one fsync at a time; a second request waits         -> driver.synced
     step        flushes first, then compactions, as the engine offers them. Writers may wait for a flush, but
                 hardly for a compaction: so the operating system gives that less of the processors
+    sample      estimates of dead data, which may take long on a slow disk
 """
 
 import asyncio
@@ -54,6 +55,7 @@ class Background:
         self.syncer = Syncer(loop, self.sync_done)
         self.gathering = Gathering(loop, self.sync_waiter_count, self.sync_soon)
         self.compactors = ThreadPoolExecutor(step_threads, "step", step_back)
+        self.sampler = ThreadPoolExecutor(1, "sample", step_back)
         self.step_threads = step_threads
         self.steps_running = 0
         self.sync_running = self.sync_wanted = False
@@ -269,5 +271,5 @@ class Background:
             step.abort()
         while self.steps_running or self.sync_running:
             await asyncio.sleep(0.01)
-        for pool in (self.readers, self.syncer, self.urgent, self.compactors):
+        for pool in (self.readers, self.syncer, self.urgent, self.compactors, self.sampler):
             await self.loop.run_in_executor(None, pool.shutdown)

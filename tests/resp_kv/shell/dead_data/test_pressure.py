@@ -15,7 +15,7 @@ def pressure_after(*used_mb):
     """Return the Pressure of a disk of 100 MB that has had these fillings."""
     space = SimpleNamespace(store=SimpleNamespace(is_full=False))
     loop = SimpleNamespace(time=lambda: 0)
-    pressure = Pressure(space, Mock(is_running=False, ended_s=0, took_s=0, loop=loop))
+    pressure = Pressure(space, Mock(is_running=False, ended_s=0, took_s=0, freed_bytes=0, loop=loop))
     for used in used_mb:
         space.used_bytes = Mock(return_value=used * MB)
         space.room_bytes = Mock(return_value=(100 - used) * MB)
@@ -43,3 +43,18 @@ def test_a_short_disk_asks_for_the_proof_if_that_can_succeed(used_mb, cause, sta
     pressure = pressure_after(used_mb)
     pressure.on_estimate(DeadData(held={"collections": 30 * MB}, waits_for=cause))
     assert pressure.reclamation.start.called == starts
+
+
+@pytest.mark.parametrize("freed_mb, starts", [(0, 6), (30, 100)])
+def test_rounds_that_free_nothing_become_rare(freed_mb, starts):
+    def run(share):
+        last.ended_s, last.took_s = last.loop.time(), 1
+        last.freed_bytes += freed_mb * MB
+
+    pressure = pressure_after(80)
+    last = pressure.reclamation
+    last.start.side_effect = run
+    for second in range(100):
+        last.loop.time = Mock(return_value=second)
+        pressure.on_estimate(DeadData(held={"collections": 30 * MB}))
+    assert last.start.call_count == starts

@@ -80,6 +80,16 @@ def test_small_values_that_were_replaced_in_the_log_count(rig):
     assert sample.sizes["reclaimable"] == pytest.approx(sample.log_bytes / 4, rel=0.1)
 
 
+def test_a_sample_ends_early_when_the_node_stops(rig):
+    fill(rig)
+    rig.flush_to_tables()
+    sample = Sample(rig.engine, UNPROVED, rig.clock.now_ms, 0)
+    sample.should_end = lambda: True
+    sample.run()
+    sample.close()
+    assert sample.is_partial and not any(sample.sizes.values())
+
+
 def test_an_empty_store_has_none(rig):
     assert sample_of(rig).sizes["reclaimable"] == 0
 
@@ -105,6 +115,7 @@ def test_a_kept_file_counts_once_and_only_if_the_engine_is_done_with_it(tmp_path
         (tmp_path / name).write_bytes(bytes(1 << 16))
     os.link(tmp_path / "1.sst", tmp_path / "checkpoint/1.sst")
     os.link(tmp_path / "checkpoint/2.sst", tmp_path / "kv-backup.tmp/2.sst")
+    os.link(tmp_path / "checkpoint/2.sst", tmp_path / "2.sst")         # replaced, but not yet removed
     sizes, sharers = kept_files(str(tmp_path), [SimpleNamespace(path=str(tmp_path / "1.sst"), number=1)])
     assert sizes == {"checkpoint": 1 << 16, "backup": 1 << 16, "kept_log": 2 << 16}
     assert sharers == {1: "checkpoint"}

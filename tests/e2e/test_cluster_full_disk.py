@@ -54,7 +54,7 @@ def test_a_full_disk_costs_no_plain_write(folder):
     with Cluster(folder, *FEW_PARTITIONS) as cluster:
         cluster[2].log_file = folder / "node2.log"
         write(cluster, values, 3000)
-        eventually(lambda: is_full(cluster))
+        eventually(lambda: is_full(cluster) or write(cluster, values, 30))     # early flushes leave more room
         clients = [node.client() for node in cluster.nodes]
         write(cluster, values, 750)
         for number, client in enumerate(clients):

@@ -150,7 +150,7 @@ def test_the_page_while_a_node_dies_and_another_joins(browser, tmp_path):
         page.get_by_label("Database").fill("1")
         page.get_by_role("textbox").fill("<b>key</b>")
         page.keyboard.press("Enter")
-        page.get_by_text("<img src=x>").wait_for()
+        page.locator("#versions").get_by_text("<img src=x>").wait_for()    # a slow command may have it too
         assert page.get_by_role("button", name="Keep this one").count() == 2
         page.get_by_role("button", name="Keep this one").first.click()
         eventually(lambda: ask("KV.GET", "<b>key</b>")[1] == [b"<img src=x>"])
@@ -188,7 +188,7 @@ def test_the_page_while_a_node_dies_and_another_joins(browser, tmp_path):
             rows = node.client(protocol=3).execute_command("KV.LEADERS")
             assert not any(row[b"hints"] for row in rows[2:])      # they share partitions with database 0
         with cluster.newcomer("fourth"):
-            page.get_by_text("4 nodes").wait_for(timeout=60_000)
+            page.locator("#ring").get_by_text("4 nodes").wait_for(timeout=60_000)
             page.locator("#progress").wait_for(timeout=60_000)
             cluster.start(2)
             page.get_by_text("healthy").wait_for(timeout=120_000)
@@ -204,7 +204,7 @@ def test_the_page_says_what_its_user_may_not_see(browser, make_page):
     page = browser.new_page(http_credentials={"username": "ops", "password": "word"})
     page.goto(console.url)
     for place in ("#verdict", "#slow", "#clients"):
-        page.locator(place).get_by_text("no permissions").wait_for(timeout=10_000)
+        page.locator(place).get_by_text("no permissions").wait_for()
     page.close()
 
 

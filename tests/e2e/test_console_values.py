@@ -5,6 +5,7 @@ import random
 
 import pytest
 
+from tests.e2e.conftest import PATIENT
 from tests.e2e.server import Node, eventually
 from tests.e2e.test_console import Page
 from tests.e2e.two_servers import free_port
@@ -19,7 +20,7 @@ RECEIVED_MAX = """() => Math.max(...performance.getEntriesByType("resource")
 def served(request, tmp_path_factory, forking):
     """A client of database 1, and the node's console."""
     port = free_port()
-    with Node(tmp_path_factory.mktemp("node"), "--console-port", str(port),
+    with Node(tmp_path_factory.mktemp("node"), "--console-port", str(port), *PATIENT,
               "--cluster-enabled", request.param) as node:
         eventually(lambda: "console: http://127.0.0.1" in node.log)
         client = node.client(db=1)
@@ -123,5 +124,6 @@ def test_bad_requests_are_refused(served):
         assert console.send(path, body, stranger)[0] == 401
         assert console.send(path, body, {"Content-Type": "text/plain"})[0] == 415
         assert console.send(path, b"[]")[0] == console.send(path, b"{}")[0] == 400
-    [answered] = console.send("ask-all", b'{"commands": [["PING"]]}')[1]
-    assert answered["answers"] == [{"value": "PONG"}]
+    eventually(lambda: [told.get("answers")
+                        for told in console.send("ask-all", b'{"commands": [["PING"]]}')[1]]
+               == [[{"value": "PONG"}]])

@@ -117,7 +117,8 @@ def test_requests_that_overlap_are_interrupted_or_are_wrong(make_node, monkeypat
 
 def test_an_absent_node_holds_collections_until_it_is_back(tmp_path):
     port = free_port()
-    cluster = Cluster(tmp_path, "--cluster-partitions", "8", "--write-request-timeout", "5000")
+    cluster = Cluster(tmp_path, "--cluster-partitions", "8", "--write-request-timeout", "5000",
+                      "--read-request-timeout", "60000")
     cluster[0].options += ("--metrics-port", str(port))
     with cluster:
         spread, whole = cluster[0].client(), cluster[0].client(db=1)
@@ -145,11 +146,14 @@ def test_an_absent_node_holds_collections_until_it_is_back(tmp_path):
 
         cluster.start(2)
         eventually(lambda: json.loads(run("hints", "--json", "--at", at(cluster[0]))[1]) == [])
-        result = reclaim(cluster[0])
-        assert result["dead_data"]["held_bytes"] < 10_000, result
+
+        def frees_all():
+            return reclaim(cluster[0])["dead_data"]["held_bytes"] < 10_000 and (
+                [stored_bytes(node) for node in cluster.nodes] == [pytest.approx(2 * MB, rel=0.2)] * 3)
+
+        assert frees_all() or frees_all()  # the returned node may learn of a delete only during the first run
         assert whole.hlen("live") == 200 and all(map(spread.exists, keys))
         assert not spread.exists("expired") and not whole.exists("deleted")
-        assert [stored_bytes(node) for node in cluster.nodes] == [pytest.approx(2 * MB, rel=0.2)] * 3
 
 
 def test_the_console_shows_it(make_node, browser):

@@ -3,7 +3,7 @@
 import json
 import re
 import subprocess
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from threading import Event, Thread
 
 import pytest
@@ -199,7 +199,8 @@ def reading(client, *keys):
     def read():
         while not done.wait(0.05):
             for key in keys:
-                client.get(key)
+                with suppress(redis.ResponseError):        # a node that has just started may refuse it
+                    client.get(key)
 
     done, thread = Event(), Thread(target=read)
     thread.start()

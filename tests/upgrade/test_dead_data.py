@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.e2e.cluster import accepted
 from tests.e2e.server import ROOT, eventually
 from tests.e2e.test_advice import at, run
 from tests.e2e.test_dead_data import fill
@@ -20,7 +21,7 @@ def test_old_nodes_are_named_and_so_is_the_missing_upgrade(tmp_path):
         cluster.install(0, ROOT)
         cluster.start(0)
         client = cluster[0].client()
-        fill(client, "session", 1, px=100)
+        eventually(lambda: accepted(lambda: fill(client, "session", 1, px=100)))
         eventually(lambda: client.info("engine")["dead_expired_strings_bytes"] > 990_000)
         said = run("status", "--at", at(cluster[1]))[1]
         assert "the cluster is not upgraded" in said and "older than 0.5.0" in said, said

@@ -54,7 +54,8 @@ def inputs(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def both(tmp_path_factory):
-    with Site(tmp_path_factory.mktemp("both"), "both") as site:
+    """Once a test has left tombstones, each `reclaim` waits until a write would have timed out."""
+    with Site(tmp_path_factory.mktemp("both"), "both", "--write-request-timeout", "15000") as site:
         yield site
 
 

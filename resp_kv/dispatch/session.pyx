@@ -218,6 +218,8 @@ cdef class Session(Call):
         """Give back all memory that it can do without. Call it between batches."""
         self.is_active = False
         self.stow(PY_SSIZE_T_MAX)
+        if not self.out.unsent():
+            self.soft_limit_since = None
         if not self.subscriptions:
             self.subscriptions = None
         if self.pipeline is not None:

@@ -37,6 +37,7 @@ from resp_kv.config.budgets import (
 )
 from resp_kv.dispatch.connection import limit_cold_replies
 from resp_kv.resp.buffered import limit_buffers, take_peak_bytes
+from resp_kv.resp.client_spool import punch_stale_extents, stale_files
 from resp_kv.resp.pool import count_spare_bytes, free_unused_spares
 from resp_kv.routing.pipeline.batches import limit_unsent_replies
 from resp_kv.routing.pipeline.distant_writes import limit_distant_writes
@@ -88,6 +89,7 @@ class Governor:
         self.cached_peak_bytes = 0             # since free memory was last returned
         self.buffers_peak_bytes = self.connections_peak_bytes = 0      # the same
         self.next_trim_s = self.next_raise_s = self.next_clients_s = 0.0
+        self.punching: asyncio.Future[None] | None = None
         self.page_caches = [self.node.keyspaces[0].shared.residents.cache]
         if server.cluster is not None:
             self.page_caches.append(server.cluster.cluster_node.replica.indexes.residents.cache)
@@ -214,6 +216,8 @@ class Governor:
         if self.loop.time() < self.next_clients_s:
             return
         self.next_clients_s = self.loop.time() + CLIENTS_PERIOD_S
+        if stale_files and (self.punching is None or self.punching.done()):
+            self.punching = self.loop.run_in_executor(None, punch_stale_extents, CLIENTS_PERIOD_S / 2)
         free_unused_spares()
         buffers_bytes = max(take_peak_bytes(), count_spare_bytes())
         self.buffers_peak_bytes = max(self.buffers_peak_bytes, buffers_bytes)

@@ -1,5 +1,6 @@
 """A real Link holds its frames behind a placeholder of the centre relay."""
 
+import math
 import os
 import tracemalloc
 from contextlib import closing
@@ -10,6 +11,7 @@ from cluster.centre_relay.format import PASSED, PLACEHOLDER
 from cluster.centre_relay.receiver import Receiver
 from resp_kv.resp import spool
 from resp_kv.resp.buffered import limit_buffers
+from resp_kv.resp.client_spool import punch_stale_extents
 from resp_kv.shell.cluster.environment import ShellEnvironment
 from resp_kv.shell.sockets import link as links
 from tests.cluster.nodes import Nodes
@@ -60,4 +62,5 @@ def test_held_frames_wait_on_disk_when_the_buffers_are_full(tmp_path, monkeypatc
         receiver.take_frame((0, 0, 0), frame(0))
         while receiver.queues:
             receiver.release(link)
+        punch_stale_extents(math.inf)
         assert taken == list(range(1000)) and len(os.listdir("/proc/self/fd")) <= descriptors

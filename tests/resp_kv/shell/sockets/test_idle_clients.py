@@ -1,6 +1,7 @@
 """What idle connections hold and cost (resp/pool.pyx, node/client_totals.py, sockets/upkeep.py)."""
 
 import gc
+import math
 import os
 import random
 import socket
@@ -16,9 +17,10 @@ from resp_kv.dispatch.connection import Connection
 from resp_kv.node.client_totals import CONNECTION_BYTES
 from resp_kv.resp import spool
 from resp_kv.resp.buffered import limit_buffers, take_peak_bytes
-from resp_kv.resp.client_spool import EXTENT_BYTES, ClientSpool
+from resp_kv.resp.client_spool import EXTENT_BYTES, ClientSpool, punch_stale_extents
 from resp_kv.resp.pool import count_allocations, count_spare_bytes, free_unused_spares
 from resp_kv.shell.file_limit import raised
+from resp_kv.shell.host import ServerHost
 from resp_kv.shell.sockets.link import Link
 from tests.resp_kv.rig import encode
 from tests.resp_kv.shell.sockets.test_driver import Served, read
@@ -126,6 +128,7 @@ def test_many_small_buffers_wait_in_one_file(pool, first, second, reply):
     pool.tick()
     assert pool.node.client_totals.current().buffer_bytes <= BOUND_BYTES
     assert [pool.say(sock, second) for sock in socks] == [reply] * len(socks)
+    punch_stale_extents(math.inf)
     assert len(os.listdir("/proc/self/fd")) <= descriptors
 
 
@@ -177,6 +180,30 @@ def test_a_spool_that_outgrows_its_extent_spares_its_neighbour(pool):
     for one, expected in (growing, VALUE + b"x" * EXTENT_BYTES), (neighbour, VALUE):
         one.read_into(found := bytearray(len(one)))
         assert found == expected
+
+
+def test_closing_a_spool_leaves_the_disk_to_the_thread(pool, monkeypatch):
+    first, second, punched = ClientSpool(), ClientSpool(), []
+    monkeypatch.setattr(spool.Spool, "punch", lambda one, offset, _: punched.append((one.fd, offset)))
+    for one in first, second:
+        one.append(VALUE)
+        one.close()
+    successor = ClientSpool()
+    assert (successor.extent, len(successor), punched) == (second.extent, 0, [])
+    punch_stale_extents(math.inf)
+    assert [offset for fd, offset in punched if fd == successor.fd] == [first.extent]
+
+
+def test_the_time_above_the_soft_limit_begins_anew_with_each_burst(pool):
+    host = SimpleNamespace(server=SimpleNamespace(node=pool.node, output_limits={"normal": (0, 1, 1000)}))
+    pool.node.host.output_too_large = lambda client: ServerHost.output_too_large(host, client)
+    sock = pool.connect()
+    client = pool.connection_of(sock)
+    pool.say(sock, encode("MGET", *"k" * 20))
+    assert client.soft_limit_since is not None
+    pool.turns_until(lambda: not read(sock) and not client.output_bytes)
+    pool.tick()
+    assert client.soft_limit_since is None
 
 
 def test_the_totals_equal_a_count_of_all_clients(pool):

@@ -48,6 +48,7 @@ from cluster.quorum.plan import Plan
 from cluster.repair.anti_entropy import Options as RepairOptions
 from cluster.repair.anti_entropy import Repairer
 from cluster.repair.fetch import Fetch
+from cluster.repair.hint_review import HintReview
 from cluster.repair.hints import Hints
 from cluster.repair.moves import Moves
 from cluster.repair.origin import has_data, was_member
@@ -83,6 +84,7 @@ class Options(NamedTuple):
     leader_affinity_rate: int = 1000
     hint_window_ms: int = 3 * 3_600_000
     hint_bytes_max: int = 1 << 30          # for each member
+    reviews_hints: bool = False            # for a store whose compactions leave markers
     journal_entries_max: int = 1000
     repair: RepairOptions = RepairOptions()
 
@@ -111,6 +113,7 @@ class ClusterNode(membership.Events):
         self.replica.is_logged = self.logs.full_disks.is_logged
         self.locks = Locks(self.env, SharedReads(self.env))
         self.hints = Hints(self.coordinator, window_ms=0, bytes_max=0)
+        self.hint_review = HintReview(self.hints)
         self.repairer = Repairer(self.coordinator, self.oldest_undelivered)
         self.shipping = self.repairer.shipping = Shipping(self.repairer)
         self.moves = Moves(self.repairer, self.change_topology, self.offer_steps, self.logs.settle,
@@ -166,6 +169,7 @@ class ClusterNode(membership.Events):
         self.standings.handover.use_leases(options.lease_reads)
         self.coordinator.affinity.rate_min = options.leader_affinity_rate
         hints.window_ms, hints.bytes_max = options.hint_window_ms, options.hint_bytes_max
+        self.reviews_hints = options.reviews_hints
         self.journal.entries_max = options.journal_entries_max
         self.repairer.options = options.repair
         self.admission.hint_window_ms = options.hint_window_ms
@@ -251,6 +255,8 @@ class ClusterNode(membership.Events):
             self.hints_ms = now_ms + HINTS_MS
             self.hints.retry()
             self.certain_time.observe(now_ms)
+            if self.reviews_hints and self.marker_time().now_ms:
+                self.hint_review.tick(now_ms)
 
     def clock_is_heard(self, member, clock_ms):
         """What the clock of another member shows. True: this node goes by another time from now on, or knows

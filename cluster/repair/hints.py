@@ -28,6 +28,7 @@ Sources: DeCandia et al., "Dynamo", 2007, section 4.6; Cassandra's hints and the
 """
 
 from collections import Counter, deque
+from typing import Any
 
 from cluster.bus.pace import records_in
 from cluster.errors import NeedsDisk, StoreError
@@ -61,10 +62,11 @@ SOME = -2                         # the partition of a plan for some members and
 
 
 class Tally:
-    """What is kept for one target; exact for what came since the start, else as counted then."""
+    """What is kept for one target; exact for what came since the start, else as counted then. Where hints
+    have shrunk or were replaced, hint_review.py lowers `bytes`."""
 
     __slots__ = ("count", "bytes", "oldest_hlc", "newest_hlc", "replayed", "dropped", "partitions",
-                 "databases", "dropped_hlcs", "loading")
+                 "databases", "dropped_hlcs", "loading", "total_bytes", "replays_begun")
 
     def __init__(self):
         self.count = self.bytes = self.oldest_hlc = self.newest_hlc = self.replayed = self.dropped = 0
@@ -72,6 +74,8 @@ class Tally:
         self.databases = Counter()         # and by physical database, of which items have their own
         self.dropped_hlcs = {}             # partition -> when a write was last left without a hint
         self.loading = 0                   # writes that wait for the disk before they are kept
+        self.total_bytes = 0               # of all that was kept since the start
+        self.replays_begun = 0
 
     def date(self, hlc):
         """Something of that time is kept."""
@@ -124,6 +128,7 @@ class Hints:
             return self.drop(target, versions)
         tally.count += len(versions)
         tally.bytes += size
+        tally.total_bytes += size
         if versions:
             self.note_kept(tally, versions)
         if target in self.replays:
@@ -171,6 +176,7 @@ class Hints:
     def member_back(self, target):
         """A member can be reached again. (How old hints are is known once the time is.)"""
         if self.env.clock.agreed and self.tallies[target].count and target not in self.replays:
+            self.tallies[target].replays_begun += 1
             self.replays[target] = Replay(self, target)
             self.replays[target].next_batch()
 
@@ -197,7 +203,7 @@ class Hints:
                 self.env.call_later(REST_MS_MAX, self.count_stored)
                 return
             for version in found:
-                target = int.from_bytes(version.key[2:4], "big")
+                target = target_of(version)
                 if target < len(self.tallies) and not is_gone(version):
                     tally = self.tallies[target]
                     tally.count += 1
@@ -422,6 +428,10 @@ def as_written(hint):
     return hint.under(hint.key[HINT_PREFIX_BYTES:])
 
 
-def is_gone(version):
+def target_of(hint: Any) -> int:
+    return int.from_bytes(hint.key[2:4], "big")
+
+
+def is_gone(version: Any) -> bool:
     """Whether this is the rest of a hint. (A hint may be a tombstone itself.)"""
-    return version.tombstone and version.deadline_ms == GONE_MS
+    return bool(version.tombstone and version.deadline_ms == GONE_MS)

@@ -548,6 +548,7 @@ class ClusterShell(Events):
             sloppy_whole=get("sloppy-whole-databases"),
             clock_entries_max=get("vector-clock-max-entries"), lease_reads=get("lease-reads"),
             hint_window_ms=get("hint-window") * 1000, hint_bytes_max=get("hint-bytes-max"),
+            reviews_hints=True,
             journal_entries_max=get("conflict-journal-max-len"),
             leader_affinity_rate=get("leader-affinity-rate"),
             repair=RepairOptions(interval_ms=get("repair-interval") * 1000).at_rate(get("repair-rate-limit")))

@@ -1,10 +1,12 @@
 """Expired strings shrink without a loss, and each wrong way to do it breaks an invariant."""
 
 from dataclasses import replace
+from unittest.mock import patch
 
 import pytest
 
 from cluster.placement.cluster_version import EXPIRY_MARKERS
+from cluster.repair.hint_review import HintReview
 from tests.sim.markers.scenario import markers
 from tests.sim.run import failure_of
 from tests.sim.search import marks, passed
@@ -27,6 +29,11 @@ def test_a_patch_meets_a_marker(search):
     ("credulous", "clocks", "^lossless")])
 def test_a_canary_is_caught(search, canary, layout, what):
     search.catch(lambda seed: markers(seed, layout), canary, what, 5)
+
+
+def test_the_hint_of_a_node_that_is_no_replica_shrinks(search):
+    search.catch_alone(lambda seed: replace(markers(seed, "absent"), nodes=5, hints=True),
+                       patch.object(HintReview, "ask_replica", lambda *_: None), "^shrinks", 15)
 
 
 def test_nothing_shrinks_before_the_cluster_version():

@@ -48,6 +48,9 @@ NOTICE_MS = 4000               # in which the nodes find out who is there
 
 
 class MarkerNode(CountedNode):
+    def options(self):
+        return super().options()._replace(reviews_hints=True)
+
     def tick_expiry(self):
         """A busy node may compact a key before its timer has fired."""
         if self.world.are_timers_late:
@@ -109,6 +112,8 @@ class MarkerWorld(SimulatedCluster):
         self.are_timers_late = False
         self.wait_ms(MARGIN_MS)
         self.check_events(listener)
+        self.await_reviews()
+        self.compact(self.others)
         self.check_shrunk(self.others)
         self.check_hidden(self.with_fate(EXPIRES))
         self.check_replies(self.with_fate(KEPT_BY_OTHERS), "QUORUM")
@@ -186,8 +191,6 @@ class MarkerWorld(SimulatedCluster):
             if fate != KEPT_BY_ABSENT or self.holders(key, [self.absent]):
                 keys.append(key)
         for key, client in self.with_clients(keys, self.random.choice(self.others)):
-            if key.form == "annotated":    # only a replica's hint of the SET learns of the EXPIRE
-                client = self.client(self.random.choice(self.holders(key, self.others)), key.database)
             for command in FORMS[key.form](key.name, key.value, life_ms):
                 client.call(*command)
         self.timed_keys += keys
@@ -249,6 +252,13 @@ class MarkerWorld(SimulatedCluster):
             self.agreement.compact(node)
         node.engine.schedule.note_wasteful({table.number for table in node.engine.version.tables()})
         node.run_all_steps(self.garbage(node))
+
+    def await_reviews(self):
+        """Wait until each node with hints for the absent one has walked over all of them anew."""
+        reviews = [machine.node.whole.hint_review for machine in self.others
+                   if machine.node.hints.tallies[self.absent.number].bytes]
+        before = {review: review.walks + review.is_walking for review in reviews}
+        self.wait_until(lambda: all(review.walks > walks for review, walks in before.items()))
 
     def count_transfers(self):
         return [(node.replica.writes, node.coordinator.reads.repairs) for node in self.agreement.nodes]

@@ -1,0 +1,77 @@
+"""The hints of a node that is no replica follow their key's deadline, and count at their present size."""
+
+from contextlib import closing
+
+import pytest
+
+from cluster.placement.keys import hint_key, stored_key
+from cluster.repair.hints import is_gone
+from cluster.versions.version import Version
+from tests.cluster.mesh import START_MS, Mesh
+
+KEY, VALUE = stored_key(0, b"k"), b"v" * 600
+ABSENT, KEEPER = 2, 4
+
+
+@pytest.fixture
+def mesh(tmp_path):
+    with closing(Mesh(tmp_path, 5, hint_bytes_max=1000)) as made:
+        made.down(ABSENT)
+        assert made.nodes[KEEPER].hints.keep(ABSENT, [Version(KEY, START_MS << 16, 4, value=VALUE)])
+        yield made
+
+
+def hint_in(mesh):
+    return mesh.nodes[KEEPER].store.fetch_version(hint_key(ABSENT, KEY))
+
+
+def expire_at_replicas(mesh, deadline_ms=START_MS, is_marker=True, actor=4):
+    hlc = START_MS << 16
+    version = Version(KEY, hlc, actor, deadline_ms, hlc + 5, is_marker, b"" if is_marker else VALUE)
+    for node in mesh.nodes[:ABSENT]:
+        node.replica.apply_all([version])
+    return version
+
+
+def walk(mesh, meanwhile=lambda: None):
+    review = mesh.nodes[KEEPER].whole.hint_review
+    review.begin()
+    meanwhile()
+    mesh.run()
+    assert not review.is_walking
+
+
+@pytest.mark.parametrize("there, follows", [
+    ({}, True), ({"is_marker": False}, True), ({"deadline_ms": START_MS + 1}, False), ({"actor": 2}, False),
+    ({"deadline_ms": 0, "is_marker": False}, False)])
+def test_a_hint_follows_only_the_expiry_of_its_own_version(mesh, there, follows):
+    before, version = hint_in(mesh), expire_at_replicas(mesh, **there)
+    walk(mesh)
+    assert hint_in(mesh).fields == (version if follows else before).fields
+
+
+def test_a_shrunk_hint_makes_room_in_the_budget(mesh):
+    hints, other = mesh.nodes[KEEPER].hints, Version(stored_key(0, b"other"), START_MS << 16, 4, value=VALUE)
+    assert not hints.keep(ABSENT, [other])
+    expire_at_replicas(mesh)
+    walk(mesh)
+    walk(mesh)
+    assert hints.table()[0][:3] == (ABSENT, 1, len(KEY)) and hints.keep(ABSENT, [other])
+
+
+def test_a_hint_that_comes_during_a_walk_counts(mesh):
+    hints, other = mesh.nodes[KEEPER].hints, Version(stored_key(0, b"other"), START_MS << 16, 4, value=b"v")
+    walk(mesh, lambda: hints.keep(ABSENT, [other]))
+    assert hints.tallies[ABSENT].bytes == len(KEY + VALUE) + other.size
+
+
+def test_a_late_answer_does_not_bring_a_delivered_hint_back(mesh):
+    def deliver():
+        questions, mesh.frames = mesh.frames, []
+        mesh.down()
+        assert questions
+        mesh.frames = questions
+
+    expire_at_replicas(mesh)
+    walk(mesh, deliver)
+    assert is_gone(hint_in(mesh))

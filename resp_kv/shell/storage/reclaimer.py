@@ -99,11 +99,18 @@ class Reclaimer:
         engine, now_s = self.engine, self.loop.time()
         state = self.state()
         pause_s = min(QUIET_S_MAX, engine.stats()["table_bytes"] // QUIET_BYTES_PER_S)
-        if state == self.surveyed and (
-                engine.written_position == self.surveyed_position or now_s < self.surveyed_s + pause_s):
+        is_still = engine.written_position == self.surveyed_position and not self.may_shrink()
+        if state == self.surveyed and (is_still or now_s < self.surveyed_s + pause_s):
             return False
         self.surveyed, self.surveyed_position, self.surveyed_s = state, engine.written_position, now_s
         return True
+
+    def may_shrink(self) -> bool:
+        """Return whether a member's tables have expired records. They become markers by time alone: only
+        one replica counts an expiry, and no proof is written while another is absent."""
+        return self.hasten_repair is not None and any(
+            table.properties.expiring and table.properties.least_deadline_ms <= self.shared.clock.now_ms
+            for table in self.engine.version.tables())
 
     def state(self) -> object:
         """Return something that changes with the data, but not with the node's own records."""

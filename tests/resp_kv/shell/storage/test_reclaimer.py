@@ -25,3 +25,14 @@ def test_the_records_of_the_node_itself_cause_a_pass_only_now_and_then(rig, monk
     assert reclaimer.begin_pass()
     rig.run("FLUSHDB")
     assert reclaimer.begin_pass()
+
+
+def test_a_member_that_writes_nothing_looks_again_for_what_has_expired(rig):
+    rig.run("SET", "a", 1, "PX", 1000)
+    rig.flush_to_tables()
+    loop = SimpleNamespace(time=lambda: rig.clock.now_ms / 1000)
+    reclaimer = Reclaimer(rig.engine, SimpleNamespace(loop=loop), SimpleNamespace(expired=0, clock=rig.clock))
+    reclaimer.hasten_repair = lambda: None
+    assert reclaimer.begin_pass() and not reclaimer.begin_pass()
+    rig.advance(1000)
+    assert reclaimer.begin_pass()

@@ -59,7 +59,10 @@ class History:
         while self.done - self.warm_count < (units - 1) * self.unit:
             self.run_unit()
         logged, sent = self.logged_bytes(), store.sent_bytes
-        work = count_passed(self.run_unit), self.logged_bytes() - logged, store.sent_bytes - sent
+        # A compaction does the work of many units at once. It waits, so the commands meet all dead records.
+        with store.without_compactions():
+            passed = count_passed(self.run_unit)
+        work = passed, self.logged_bytes() - logged, store.sent_bytes - sent
         store.reclaim()
         assert not row.size or self.visit(row.commands(row.size, 0)) == row.live
         stats = [engine.stats() for engine in store.engines]

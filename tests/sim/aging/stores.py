@@ -75,6 +75,9 @@ class OneNode:
         self.rig.run_steps()
         return checked([client.reader.gets() for _ in commands])
 
+    def without_compactions(self):
+        return patch.object(self.rig, "run_steps", lambda: None)
+
     def reclaim(self):
         self.rig.node.watches.end_renewals()
         compact(self.rig.engine, (self.rig.clock.now_ms, self.rig.clock.last + 1))
@@ -115,6 +118,9 @@ class ThreeNodes:
         self.cluster.wait_until(lambda: not any(node.inbox for node in self.nodes)
                                 and not any(purger.jobs for purger in self.purgers))
         return checked(replies)
+
+    def without_compactions(self):
+        return patch.object(type(self.nodes[0]), "run_steps", lambda node: None)
 
     def reclaim(self):
         """Let the receipts expire and repair prove the deletes, if it can, and drop what may go."""

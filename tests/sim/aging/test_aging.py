@@ -18,10 +18,6 @@ IN_CI = {
     "spread-down": ("sessions", "list-large", "connections"),
     "whole-down": ("keys-scanned", "flushes", "hash-large", "fields-small", "set-refilled", "json-large"),
 }
-# A compaction falls into the last unit, and the records that it merges count as passed.
-KNOWN_MISSES = {
-    ("whole-down", "hash-large"): {"passed_records"},
-}
 CASES = [pytest.param(setup, name, marks=() if name in IN_CI[setup] else pytest.mark.long)
          for setup in SETUPS for name, row in ROWS.items() if can_run(row, setup)]
 
@@ -40,10 +36,7 @@ def misses_of(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize("setup, name", CASES)
 def test_ten_units_of_history_cost_what_one_did(misses_of, setup, name):
-    found = misses_of(setup, ROWS[name])
-    if found.keys() == KNOWN_MISSES.get((setup, name)):
-        pytest.xfail(f"a compaction is counted: {found}")
-    assert found == {}
+    assert misses_of(setup, ROWS[name]) == {}
 
 
 @pytest.mark.slow

@@ -32,6 +32,7 @@ again from the start. That is safe because handlers read before they write (comm
 import logging
 import types
 
+from cluster.bus.waits cimport FOR_REPLICA
 from cluster.errors import DiskFull, NeedsDisk, Stalled, StoreError, WriteRefused
 from cluster.quorum.levels import BadLevel
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -39,7 +40,8 @@ from resp_kv.commands.call cimport DONE, MUST_WAIT, SHORT_REPLY_BYTES, check_wri
 from resp_kv.commands.hot_keys.counter cimport command_bytes
 from resp_kv.commands.row cimport EXEC, NO_KEYS, SCRIPT
 from resp_kv.dispatch.felt_time cimport (
-    begin_timed_wait, end_command, end_timed_wait, first_key_of, forget_waits, note_cold_wait)
+    await_cause, begin_timed_wait, discount_attempts, end_command, end_timed_wait, first_key_of, forget_waits,
+    note_cold_wait)
 from resp_kv.dispatch.key_counting cimport count_keys
 from resp_kv.dispatch.lookahead cimport prefetch_pipeline
 from resp_kv.dispatch.replicated cimport (
@@ -571,6 +573,16 @@ cdef class Connection(Session):
     def inherit_waits(self):
         """Its paused command has waited for the job or request that is ending."""
         end_timed_wait(self, True)
+
+    def time_attempt(self):
+        """An attempt of its blocking command begins or ends. The time between two calls counts as a wait."""
+        end_timed_wait(self, True)
+        await_cause(self, FOR_REPLICA)
+
+    def discount_attempts(self, uint64_t timeout_ms=0):
+        """The attempts have found nothing, so their time was part of the command's own wait. If the command
+        has ended by a time-out, that holds only for so much of it."""
+        discount_attempts(self, timeout_ms)
 
     cdef int defer(self, Command row) except -1:
         """Leave the place of the read under way in the line of replies, and go on with the next command."""

@@ -4,17 +4,18 @@ A command's time begins when it is its turn in its connection. It does not count
 earlier commands, which have their own entries, nor a wait that the client has asked for, as with BLPOP.
 """
 
+from cluster.bus.deadline cimport WAITS_KEPT, Waits
 from cluster.bus.waits cimport (
-    FOR_DISK_READ, FOR_FLUSH, FOR_PAUSE, FOR_REPLICA, FOR_THROTTLE, THIS_NODE, add_wait, ending_waits,
-    inherit, subject_of)
+    FOR_DISK_READ, FOR_FLUSH, FOR_PAUSE, FOR_REPLICA, FOR_THROTTLE, THIS_NODE, add_wait, awaited_in,
+    ending_waits, inherit, ms_in, subject_of)
 from libc.stdint cimport int64_t, uint64_t
 from libc.string cimport memset
 from resp_kv.commands.connections.queue cimport Transaction
-from resp_kv.commands.row cimport EXEC, Command
+from resp_kv.commands.row cimport BLOCKING, EXEC, Command
 from resp_kv.dispatch.connection cimport Connection
 from resp_kv.dispatch.session cimport WAIT_DISK, WAIT_LARGE, WAIT_PAUSE, WAIT_REPLICAS, WAIT_ROOM
 from resp_kv.dispatch.unsent cimport UnsentCommands, wants
-from resp_kv.node.slow_calls cimport SlowCalls, is_slow, waited_usec
+from resp_kv.node.slow_calls cimport SlowCalls, is_slow, name_of, waited_usec
 from resp_kv.routing.pipeline.pipeline cimport JOINED_USE, PendingReply, Pipeline
 from resp_kv.routing.pipeline.slow_replies cimport keep_plain_words
 
@@ -30,10 +31,14 @@ cdef inline int end_command(Connection c, Command row, list args, uint64_t run_u
             return forget_waits(c)
     if is_slow(c.traffic, usec):
         entry_id = note_slow_here(c, row, args, run_usec, level)
-        usec = usec if row.route != EXEC else 0            # its commands may have the entries
-    if not c.traffic.replicated and (<SlowCalls>c.slow_calls).unsent is not None and wants(
-            <UnsentCommands>(<SlowCalls>c.slow_calls).unsent, c, c.wrote):
-        (<UnsentCommands>(<SlowCalls>c.slow_calls).unsent).keep(c, row, args, usec, entry_id)
+        if row.route == EXEC:              # its commands may have the entries
+            run_usec = 0
+            forget_waits(c)
+    if (<SlowCalls>c.slow_calls).unsent is not None and (
+            (entry_id >= 0 or row.route == BLOCKING) if c.traffic.replicated
+            else wants(<UnsentCommands>(<SlowCalls>c.slow_calls).unsent, c, c.wrote)):
+        (<UnsentCommands>(<SlowCalls>c.slow_calls).unsent).keep(
+            c, row, args, run_usec, &c.waits, level if c.traffic.replicated else 0, entry_id)
     return forget_waits(c)
 
 
@@ -73,7 +78,7 @@ cdef inline int64_t note_slow_here(Connection c, Command row, list args, uint64_
     """Return the id of the command's entry, or -1 if it gets none."""
     cdef SlowCalls calls = <SlowCalls>c.slow_calls
     if not is_slow(c.traffic, run_usec) and not calls.admits(
-            run_usec + waited_usec(&c.waits), c.node.monotonic_ms):
+            name_of(row), &c.waits, run_usec + waited_usec(&c.waits), c.node.monotonic_ms):
         return -1
     cdef int64_t entry_id = c.node.slowlog.next_id
     if not (c.traffic.replicated and (row.first_key or row.movable_keys or row.route == EXEC)):
@@ -125,6 +130,20 @@ cdef inline int end_timed_wait(Connection c, bint inherits) except -1:
         add_wait(&c.waits, c.waits.awaited, gap_ms)
         c.waits.awaited = 0
     return 0
+
+
+cdef inline void discount_attempts(Connection c, uint64_t asked_ms) noexcept:
+    """Take so much out of the account of a blocking command, or all for 0. What held up its start stays."""
+    cdef Waits before = c.waits
+    cdef uint64_t ms, left_ms = asked_ms or waited_usec(&before) // 1000
+    cdef int at
+    forget_waits(c)
+    for at in range(WAITS_KEPT):
+        ms = 0
+        if awaited_in(before.longest[at]) not in (FOR_PAUSE, FOR_THROTTLE, FOR_FLUSH):
+            ms = min(left_ms, ms_in(before.longest[at]))
+        add_wait(&c.waits, before.longest[at], ms_in(before.longest[at]) - ms)
+        left_ms -= ms
 
 
 cdef inline int note_cold_wait(Connection c, uint64_t began_ms) except -1:

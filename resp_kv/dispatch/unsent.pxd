@@ -1,4 +1,5 @@
 cimport cython
+from cluster.bus.deadline cimport Waits
 from libc.stdint cimport int64_t, uint64_t
 from resp_kv.commands.row cimport Command
 from resp_kv.dispatch.session cimport Session
@@ -17,7 +18,8 @@ cdef class UnsentCommands:
     cdef Py_ssize_t size
     cdef char[BATCH_BYTES_MAX] records     # of this batch
     cdef object unsynced                   # (position in the log, since when, write's usec, records)
-    cdef int keep(self, Session client, Command row, list args, uint64_t usec, int64_t entry_id) except -1
+    cdef int keep(self, Session client, Command row, list args, uint64_t run_usec, const Waits* waits,
+                  int level, int64_t entry_id) except -1
     cdef int end_batch(self, uint64_t awaited_position) except -1
     cdef int synced(self, uint64_t position) except -1
     cdef int note(self, bytes records, uint64_t write_usec, uint64_t sync_usec) except -1

@@ -1,18 +1,18 @@
-"""The commands of a single node whose replies wait for the log, in case the disk makes them slow.
+"""The commands that have ended here and whose replies wait for the log, in case the disk is slow.
 
 They have run, and their words are gone by the time that the log is written or synced. So as much of the words
 is copied as the slow log would show. With `appendfsync always` that is done for each command. Otherwise the
 log seldom takes long, and a client's first write of the batch stands for the rest of its pipeline.
+On a cluster these are only blocking and slow commands: see `SlowCalls.hold_up` for the others.
 
     record := Head | (length | the first bytes of the word)*
 """
 
 from collections import deque
 
-from cluster.bus.deadline cimport Waits
 from cluster.bus.waits cimport FOR_FSYNC, FOR_LOG_WRITE, THIS_NODE, add_wait, subject_of
 from libc.string cimport memcpy
-from resp_kv.node.slow_calls cimport is_slow
+from resp_kv.node.slow_calls cimport is_slow, name_of, waited_usec
 from resp_kv.node.traffic cimport monotonic_ns
 
 from resp_kv.node import slowlog
@@ -23,7 +23,10 @@ cdef Py_ssize_t RECORD_BYTES_MAX = sizeof(Head) + WORDS_MAX * (sizeof(Py_ssize_t
 
 
 cdef struct Head:
-    uint64_t client_id, usec
+    uint64_t client_id, run_usec
+    uint64_t earlier_usec                  # of the batch's writes of the log before it ended
+    Waits waits
+    int level
     int64_t entry_id                       # if the command was slow by itself; else -1
     void* row                              # the command table keeps it alive
     Py_ssize_t argc
@@ -33,9 +36,10 @@ cdef class UnsentCommands:
     def __init__(self, SlowCalls calls):
         self.calls, self.unsynced = calls, deque()
 
-    cdef int keep(self, Session client, Command row, list args, uint64_t usec, int64_t entry_id) except -1:
+    cdef int keep(self, Session client, Command row, list args, uint64_t run_usec, const Waits* waits,
+                  int level, int64_t entry_id) except -1:
         """Keep a command that has just ended. Without `args`, its words are in the client's parser."""
-        cdef Head head = Head(client.id, usec, entry_id, <void*>row,
+        cdef Head head = Head(client.id, run_usec, self.write_usec, waits[0], level, entry_id, <void*>row,
                               client.argc if args is None else len(args))
         cdef Py_ssize_t i
         self.last_client = client.id
@@ -57,7 +61,11 @@ cdef class UnsentCommands:
         cdef Py_ssize_t size = self.size
         cdef uint64_t write_usec = self.write_usec
         self.size = self.last_client = self.write_usec = 0
-        if not awaited_position:
+        if self.calls.unsent_ids:
+            del self.calls.unsent_ids[:]
+        if self.calls.unsent_quick:
+            del self.calls.unsent_quick[:]
+        if not awaited_position or self.calls.traffic.replicated:
             return self.note(self.records[:size], write_usec, 0) if write_usec else 0
         if size and len(self.unsynced) < BATCHES_MAX:
             self.unsynced.append((awaited_position, monotonic_ns(), write_usec, self.records[:size]))
@@ -76,21 +84,25 @@ cdef class UnsentCommands:
         cdef SlowCalls calls = self.calls
         cdef const char* at = records
         cdef const char* end = at + len(records)
-        cdef Waits waits = Waits(0, [0, 0, 0], 0)
-        cdef uint64_t disk_usec = write_usec + sync_usec, now_ms = calls.node.monotonic_ms
+        cdef uint64_t usec, now_ms = calls.node.monotonic_ms
+        cdef Waits waits
         cdef Head head
-        add_wait(&waits, subject_of(FOR_LOG_WRITE, THIS_NODE), write_usec // 1000)
-        add_wait(&waits, subject_of(FOR_FSYNC, THIS_NODE), sync_usec // 1000)
         while at < end:
             memcpy(&head, at, sizeof(Head))
             at += sizeof(Head)
+            waits, usec = Waits(0, [0, 0, 0], 0), write_usec - head.earlier_usec + sync_usec
+            if head.entry_id < 0:
+                waits = head.waits
+                usec += head.run_usec + waited_usec(&waits)
+            add_wait(&waits, subject_of(FOR_LOG_WRITE, THIS_NODE), (write_usec - head.earlier_usec) // 1000)
+            add_wait(&waits, subject_of(FOR_FSYNC, THIS_NODE), sync_usec // 1000)
             if head.entry_id >= 0:
-                calls.node.prolong_slow(head.entry_id, disk_usec, calls.described(&waits))
-            elif is_slow(calls.traffic, head.usec + disk_usec) and (
-                    calls.admits(head.usec + disk_usec, now_ms)):
-                calls.node.note_slow(<object>head.row, head.usec + disk_usec, words_at(at, head.argc),
-                                     calls.node.clients.get(head.client_id), head.usec,
-                                     calls.described(&waits))
+                calls.node.prolong_slow(head.entry_id, usec, calls.described(&waits))
+            elif is_slow(calls.traffic, usec) and (
+                    calls.admits(name_of(<object>head.row), &waits, usec, now_ms)):
+                calls.node.note_slow(<object>head.row, usec, words_at(at, head.argc),
+                                     calls.node.clients.get(head.client_id), head.run_usec,
+                                     calls.described(&waits), head.level)
             at = behind_words(at, head.argc)
         return 0
 

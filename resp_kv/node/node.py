@@ -273,7 +273,8 @@ class Node(Running):
         was its execution."""
         slow_usec = self.config.get("slowlog-log-slower-than")
         is_exec = row.name == "exec"
-        if (TRACE_USEC if is_exec else 0) <= slow_usec <= usec:
+        if (TRACE_USEC if is_exec else 0) <= slow_usec <= usec and (
+                is_exec or "skip_slowlog" not in row.flags):
             keys = args[1:] if is_exec else row.keys_of(list(args))
             self.slowlog.note(self.now_ms // 1000, usec, args[:1] if is_exec else args, client,
                               key=keys[0] if keys else None, level=level, run_usec=run_usec, waits=waits)

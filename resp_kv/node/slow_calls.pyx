@@ -1,13 +1,15 @@
 """From the account of a slow command (cluster/bus/waits.pyx) to its entry in the slow log.
 
-An entry costs more than a command does, and under overload or at a distance every command is slow. So after
-a burst that would fill the log, commands that have waited are sampled. One that is clearly the slowest of its
-second always gets its entry. A threshold below a millisecond asks for a trace, and leaves nothing out.
+An entry costs more than a command, and under overload or at a distance every command is slow. So commands
+that have waited are sampled, but only after so many of their *kind* as would fill the log: the same command,
+with the same main cause, and a time between the same powers of two. One that is clearly the slowest of its
+kind and second always gets its entry. A threshold below a millisecond leaves nothing out.
 """
 
+cimport cython
 from cluster.bus.waits cimport (
-    FOR_DISK_READ, FOR_ELECTION, FOR_LOOP, FOR_REPLICA, THIS_NODE, add_wait, awaited_in, member_of_wait,
-    subject_of)
+    FOR_DISK_READ, FOR_ELECTION, FOR_LOG_WRITE, FOR_LOOP, FOR_REPLICA, MS_BITS, THIS_NODE, add_wait,
+    awaited_in, member_of_wait, subject_of)
 from libc.stdint cimport uint32_t
 from resp_kv.node.blocking_reads cimport blocked_within_ns
 
@@ -16,7 +18,27 @@ from resp_kv.node.slowlog import TRACE_USEC
 
 cdef int SAMPLED_USEC_MIN = TRACE_USEC
 cdef enum:
-    SAMPLE_MS = 5                          # between two entries, once the burst is used up
+    SAMPLE_MS = 20                         # between two entries of a kind, once its burst is used up
+    KINDS_MAX = 4096
+
+
+@cython.final
+cdef class Allowance:
+    cdef uint64_t spent, spent_ms          # entries of the burst that are used up, as of this time
+    cdef uint64_t worst_usec, worst_second
+
+    cdef bint take(self, uint64_t burst, uint64_t usec, uint64_t now_ms) noexcept:
+        if now_ms >= self.spent_ms + SAMPLE_MS:
+            self.spent -= min(self.spent, (now_ms - self.spent_ms) // SAMPLE_MS)
+            self.spent_ms = now_ms
+        if now_ms // 1000 != self.worst_second:
+            self.worst_second, self.worst_usec = now_ms // 1000, 0
+        if self.spent < burst:
+            self.spent += 1
+        elif usec <= self.worst_usec + self.worst_usec // 8:
+            return False
+        self.worst_usec = max(self.worst_usec, usec)
+        return True
 
 
 cdef class SlowCalls:
@@ -25,26 +47,29 @@ cdef class SlowCalls:
 
     def __init__(self, node):
         self.node, self.traffic = node, node.traffic
+        self.allowances, self.unsent_ids, self.unsent_quick = {}, [], []
 
     def reset(self):
-        self.left_out = self.spent = 0
+        self.left_out = 0
+        self.allowances.clear()
 
-    cdef bint admits(self, uint64_t usec, uint64_t now_ms) noexcept:
-        """Return whether a slow command gets an entry."""
+    cdef bint admits(self, uint64_t name, const Waits* waits, uint64_t usec, uint64_t now_ms) except -1:
+        """Return whether a slow command gets an entry. `name` is any number that stands for its name."""
+        cdef uint64_t bits = 0
         if self.traffic.slow_usec < SAMPLED_USEC_MIN:
             return True
-        if now_ms >= self.spent_ms + SAMPLE_MS:
-            self.spent -= min(self.spent, (now_ms - self.spent_ms) // SAMPLE_MS)
-            self.spent_ms = now_ms
-        if now_ms // 1000 != self.worst_second:
-            self.worst_second, self.worst_usec = now_ms // 1000, 0
-        if self.spent < self.burst:
-            self.spent += 1
-        elif usec <= self.worst_usec + self.worst_usec // 8:
-            self.left_out += 1
-            return False
-        self.worst_usec = max(self.worst_usec, usec)
-        return True
+        while bits < 63 and usec >> bits:
+            bits += 1
+        cdef object kind = (name << (32 - MS_BITS) | waits.longest[0] >> MS_BITS) << 6 | bits
+        cdef Allowance allowance = self.allowances.get(kind)
+        if allowance is None:
+            if len(self.allowances) == KINDS_MAX:
+                self.allowances.clear()
+            allowance = self.allowances[kind] = Allowance()
+        if allowance.take(self.burst, usec, now_ms):
+            return True
+        self.left_out += 1
+        return False
 
     # -- commands that have run at this node --------------------------------------------------
 
@@ -56,6 +81,10 @@ cdef class SlowCalls:
             nested_usec, self.nested_usec = self.nested_usec, 0
             if not is_slow(self.traffic, usec - min(usec, nested_usec)):
                 return 0
+        if self.runs is not None and row.blocks and waits.longest[0]:      # its job at a leader is ending
+            run_usec += discount_runs(&waits, self.ran_usec,
+                                      sum([run[2] for run in self.runs.pop(client, ())]))
+            usec = max(usec, run_usec)
         add_wait(&waits, subject_of(FOR_DISK_READ, THIS_NODE), read_ms)
         self.node.note_slow(row, usec, args, client, run_usec - 1000 * read_ms, self.described(&waits), level)
         return 0
@@ -82,15 +111,29 @@ cdef class SlowCalls:
             self.runs, self.ran_usec = before
         return [(client, *run) for client, own in by_client.items() for run in own]
 
-    cdef int note_routed(self, client, row, list args, uint64_t usec, Waits waits, int level) except -1:
-        cdef uint64_t run_usec = 0
+    cdef int note_routed(self, client, row, list args, uint64_t usec, uint64_t run_usec, Waits waits,
+                         int level) except -1:
+        """`run_usec` is for how long it has run at this node, outside of any job."""
+        entry_id = self.node.slowlog.next_id
         if self.runs is not None:
             if row.name == "exec" and not is_slow(self.traffic, usec - sum(
                     [run[2] for run in self.runs.get(client, ()) if is_slow(self.traffic, run[2])])):
                 return 0
-            run_usec = self.take_run(client, row, args)
-            run_usec = discount_runs(&waits, self.ran_usec, run_usec)
+            run_usec = max(run_usec, discount_runs(&waits, self.ran_usec, self.take_run(client, row, args)))
         self.node.note_slow(row, usec, args, client, run_usec, self.described(&waits), level)
+        if self.unsent is not None and self.node.slowlog.next_id != entry_id:
+            self.unsent_ids.append(entry_id)
+        return 0
+
+    cdef int hold_up(self, uint64_t ms) except -1:
+        """A write of the log has taken so long, and the replies of this batch have not left yet."""
+        cdef Waits waits = Waits(0, [0, 0, 0], 0)
+        add_wait(&waits, subject_of(FOR_LOG_WRITE, THIS_NODE), ms)
+        for entry_id in self.unsent_ids:
+            self.node.prolong_slow(entry_id, 1000 * ms, self.described(&waits))
+        quick, self.unsent_quick = self.unsent_quick, []
+        for reply in quick:
+            reply.hold_up(ms)
         return 0
 
     cdef uint64_t take_run(self, client, row, list args) except? 0:

@@ -5,7 +5,7 @@ Arguments are shortened as they come in, so that the log stays small whatever cl
 come in at all: SLOWLOG GET is for many eyes.
 """
 
-from collections import deque
+from collections import Counter, deque
 from itertools import islice
 from typing import NamedTuple
 
@@ -76,7 +76,7 @@ class SlowLog:
         if at < len(self.entries):
             entry = self.entries[at]
             usec += entry.usec
-            self.entries[at] = entry._replace(usec=usec, waits=entry.waits + waits)
+            self.entries[at] = entry._replace(usec=usec, waits=added_up(entry.waits + waits))
         return usec
 
     def add_run(self, usec, args, client):
@@ -105,6 +105,14 @@ class ShortWords(list):
         super().__init__(words)
         if count > ARGUMENTS_MAX:
             self[-1] = b"... (%d more arguments)" % (count - ARGUMENTS_MAX + 1)
+
+
+def added_up(waits):
+    """Return one Wait for each cause and node."""
+    usec = Counter()
+    for wait in waits:
+        usec[wait.cause, wait.node] += wait.usec
+    return tuple(Wait(cause, node, total) for (cause, node), total in usec.items())
 
 
 def shorten(args):

@@ -2,10 +2,13 @@
 
 import json
 import time
+from functools import partial
+from itertools import product
 
 from tests.e2e import forking
-from tests.e2e.bad_disk import BadDisk
+from tests.e2e.bad_disk import BadDisk, OnBadDisks
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted
+from tests.e2e.conftest import PATIENT
 from tests.e2e.server import eventually, read_reply_line
 from tests.e2e.two_servers import free_port
 from tests.resp_kv.rig import encode
@@ -95,3 +98,29 @@ def test_the_slow_disk_of_a_single_node(make_node):
     check("sync", b"fsync", b"EXEC", b"n", client.pipeline().incr("n").execute)
     secret = client.pipeline(transaction=False).incr("n").execute_command("ACL", "SETUSER", "bob", ">word")
     assert b">word" not in check("sync", b"fsync", b"ACL", None, secret.execute)
+
+
+class ClusterOnBadDisks(OnBadDisks, Cluster):
+    pass
+
+
+def test_each_write_of_the_log_before_a_reply_counts(tmp_path):
+    with ClusterOnBadDisks(tmp_path, *FEW_PARTITIONS, *PATIENT) as cluster:
+        cluster.use_database(cluster.whole_database_of(0))
+        leader, follower, _ = cluster.clients(protocol=3)
+        accepted(lambda: leader.rpush("list", *range(1000)))
+        phrase = b"the disk (write of the log) on 127.0.0.1:%d" % cluster[0].port
+
+        def has_both_writes(client, words):
+            """It has not if the machine holds up a node for longer."""
+            client.slowlog_reset()
+            cluster[0].disk.delay("write", ms=80)
+            client.execute_command(*words)
+            cluster[0].disk.mend()
+            return [dict(entry[b"parts"]).get(phrase, 0) >= 155_000
+                    for entry in entries_of(client, words[0])] == [True]
+
+        for client, usec in product((leader, follower), (10_000, 120_000)):        # one write is below that
+            client.config_set("slowlog-log-slower-than", usec)
+            for words in (b"INCR", "n"), (b"BLPOP", "list", 0):
+                eventually(partial(has_both_writes, client, words))

@@ -66,6 +66,7 @@ class BlockedClient:
         self.blocked, self.client, self.command, self.args = blocked, client, command, args
         self.group: Any = None           # its WaitGroup, once it waits
         self.since_ms = 0                # the time of day at which it joined that group
+        self.timeout_ms = 0
         self.notified: Versions = {}     # the notifications that it is acting on
         self.is_new = True               # it is not known yet whether the command has to wait
         self.skipped_pop = False         # it has joined its group without trying the keys itself
@@ -97,6 +98,7 @@ class BlockedClient:
         """Try all keys of the command."""
         if self.blocked.release_if_over(self.client):
             return
+        self.client.time_attempt()
         if self.command.name == "xread" and self.has_keys_together and self.wants_new_entries:
             self.read_at_coordinators(None)
         elif self.command.name == "xread" or (pops(self.command) and len(set(map(unit_of, self.keys))) > 1):
@@ -107,6 +109,7 @@ class BlockedClient:
     def notify(self, changed: Versions) -> None:
         """Act on keys that have changed. A client that only pops is given one key at a time."""
         self.notified = changed
+        self.client.time_attempt()
         if self.command.name in READING:
             self.peek()
         elif self.skipped_pop and max(changed.values()) >> 16 <= self.since_ms:
@@ -121,11 +124,17 @@ class BlockedClient:
         self.is_new = False
         if self.blocked.release_if_over(self.client):
             return
+        self.client.discount_attempts()
         if self.group is None:
             self.blocked.group_for(self).add(self, seen)
         else:
             notified, self.notified = self.notified, {}
             self.group.found_nothing(notified, seen)
+
+    def end_attempt(self) -> None:
+        self.is_busy = False
+        if not self.is_gone:
+            self.client.time_attempt()
 
     # -- peek ---------------------------------------------------------------------------------
 
@@ -136,7 +145,7 @@ class BlockedClient:
         router.run_unlocked(dry_run, ScatterGather(1, lambda _, error: self.peeked(dry_run, error)).slot(0))
 
     def peeked(self, dry_run: "DryRun", error: Any) -> None:
-        self.is_busy = False
+        self.end_attempt()
         if self.is_gone:
             return
         if error is not None:
@@ -183,7 +192,7 @@ class BlockedClient:
         """Run groups of read-only commands, each group in one piece. Call `then(replies, error)` unless
         the client is gone."""
         def answered(arrays: list[bytes], error: Any) -> None:
-            self.is_busy = False
+            self.end_attempt()
             replies = [] if error is not None else [one for array in arrays for one in elements_of(array)]
             if not self.is_gone:
                 then(replies, error or next(filter(None, map(failure_in, replies)), None))
@@ -214,7 +223,8 @@ class BlockedClient:
             router.run(job, parts.slot(number))
 
     def popped(self, job: Any, keys: list[bytes], replies: list[bytes | None], error: Any) -> None:
-        self.is_busy = self.is_pop_sent = False
+        self.end_attempt()
+        self.is_pop_sent = False
         found = [reply for reply in replies
                  if reply is not None and reply[:1] != b"-" and reply not in NOTHING]
         if error is not None and error.is_open and leaves_pending(self.command, self.args):
@@ -321,6 +331,8 @@ class BlockedClient:
     def leave(self) -> None:
         """The client has its reply, or is gone."""
         self.is_gone = True
+        if self.answer is None:
+            self.client.discount_attempts(self.timeout_ms)
         job, keys = self.served or (None, [])
         if self.group is not None:
             self.group.remove(self, keys)

@@ -97,6 +97,7 @@ class BlockedClients:
             return
         self.waiting.remember(client, timeout_ms)
         blocked = waiter.blocked = BlockedClient(self, client, command, args)
+        blocked.timeout_ms = timeout_ms
         group = self.by_signature.get(signature_of(blocked))
         if group is not None and group.may_skip_pop(timeout_ms):
             blocked.skipped_pop, blocked.is_new = True, False

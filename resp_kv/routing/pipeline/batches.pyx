@@ -39,7 +39,8 @@ from resp_kv.routing.execute.command_keys cimport is_in_whole, known_row
 from resp_kv.routing.execute.job cimport may_have_effects
 from resp_kv.routing.pipeline.pipeline cimport PendingReply, first_of
 from resp_kv.routing.pipeline.reply_queue cimport Reply
-from resp_kv.routing.pipeline.slow_replies cimport all_waits, felt_usec, was_slow
+from resp_kv.routing.pipeline.slow_replies cimport (
+    all_waits, charge_log_write, felt_usec, keep_quick, may_be_held_up, own_usec, was_slow)
 from resp_kv.routing.route cimport PLAIN_WRITE, kind_of_job
 
 from cluster.quorum.failure import Cause, as_failure, with_remark
@@ -244,10 +245,7 @@ cdef class Batch:
                 pending.resolve(None, error)
 
     cdef inline int note_if_slow(self, PendingReply pending, Py_ssize_t text_at) except -1:
-        if was_slow(pending) and not pending.done_with:
-            note_batched(pending, self.clients[pending.pipeline], <const char*>self.final_text + text_at,
-                         &self.deadline.waits, self.levels)
-        return 0
+        return 0 if pending.done_with else time_batched(self, pending, text_at, &self.deadline.waits)
 
     cdef object with_both_levels(self, error):
         """A batch fails for one level, but some of its commands may need only the other one."""
@@ -590,7 +588,46 @@ cdef bint has_room_for_replies(Pipeline pipeline) except -1:
     return unsent <= unsent_bytes_max or unsent <= pipeline.traffic.unsent_bytes_max
 
 
-cdef int note_batched(PendingReply pending, client, const char* text, const Waits* waits, levels) except -1:
+@cython.final
+@cython.no_gc
+@cython.freelist(256)
+cdef class QuickReply:
+    """A reply of a batch that a write of the log may still make slow: see `keep_quick`."""
+
+    cdef Batch batch
+    cdef PendingReply pending
+    cdef Py_ssize_t text_at
+
+    def hold_up(self, uint64_t ms):
+        charge_log_write(self.pending, ms)
+        time_batched(self.batch, self.pending, self.text_at, NULL)
+
+
+cdef inline int time_batched(Batch batch, PendingReply pending, Py_ssize_t text_at,
+                             const Waits* later) except -1:
+    cdef QuickReply quick
+    if was_slow(pending):
+        note_batched(pending, batch.clients[pending.pipeline], <const char*>batch.final_text + text_at,
+                     all_waits(pending, later), batch.levels)
+    elif may_be_held_up(pending):
+        quick = QuickReply.__new__(QuickReply)
+        quick.batch, quick.pending, quick.text_at = batch, pending, text_at
+        keep_quick(pending, quick, later)
+    return 0
+
+
+cdef uint64_t name_in(const char* text, const char* end) except? 0:
+    """Return a hash of the name of the RESP command at `text`."""
+    cdef uint64_t name = 0
+    text = <const char*>memchr(text, c"$", end - text)
+    end = behind_reply(text, end)
+    while text < end:
+        name = 131 * name + text[0]
+        text += 1
+    return name
+
+
+cdef int note_batched(PendingReply pending, client, const char* text, Waits waits, levels) except -1:
     """Note the slow commands, or the transaction, of one reply of a batch. Their words begin at `text`."""
     cdef SlowCalls calls = pending.pipeline.slow_calls
     cdef const char* end = text + pending.text_bytes
@@ -598,16 +635,15 @@ cdef int note_batched(PendingReply pending, client, const char* text, const Wait
     cdef uint64_t usec = felt_usec(pending)
     cdef int number
     for number in range(pending.commands):
-        if not calls.admits(usec, pending.pipeline.coordinator.env.monotonic_ms):
-            calls.left_out += pending.commands - number - 1
-            break
         start, text = text, behind_reply(text, end)
+        if not calls.admits(name_in(start, end), &waits, usec, pending.pipeline.coordinator.env.monotonic_ms):
+            continue
         args = decoded_commands(start[:text - start])[0][0]
         if args[0] == b"multi":
             args = pending.args
         row = calls.node.commands[b"exec"] if args is pending.args else known_row(args)
         level = pending.level if number == 0 else levels.write if row.is_write else levels.read
-        calls.note_routed(client, row, args, usec, all_waits(pending, waits), level)
+        calls.note_routed(client, row, args, usec, own_usec(pending), waits, level)
     return 0
 
 

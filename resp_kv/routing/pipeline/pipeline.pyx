@@ -21,6 +21,7 @@ cimport cython
 from cluster.atomic.leased cimport leased_keyspace
 from cluster.bus.results cimport SUCCESS
 from cluster.bus.roster cimport key_of_database
+from cluster.bus.waits cimport FOR_REPLICA, add_wait, ending_waits, inherit, subject_of, take_gap
 from cluster.bus.wire cimport STRICT
 from cluster.placement.keys cimport DATABASE_AT, PREFIX_BYTES, SLOTS, WHOLE, encode_key, unit_of
 from cluster.quorum.plan cimport Plan
@@ -43,7 +44,7 @@ from resp_kv.node.meter cimport NO_LEVEL, CommandMeter
 from resp_kv.node.traffic cimport monotonic_ns
 from resp_kv.resp.buffered cimport SMALL_BUFFER_BYTES, TINY_BUFFER_BYTES
 from resp_kv.routing.pipeline.counted_replies cimport end_key_use
-from resp_kv.routing.pipeline.slow_replies cimport note_single, was_slow
+from resp_kv.routing.pipeline.slow_replies cimport charge_log_write, time_single
 
 from cluster.errors import StoreError, WrongType
 from cluster.quorum import levels as level_codes
@@ -170,9 +171,8 @@ cdef class PendingReply(Reply):
         if self.done_with:
             return 0
         self.done_with = True
-        if self.use != JOINED_USE and was_slow(self):
-            note_single(self)
-        self.args = self.written = None
+        if self.use != JOINED_USE and not time_single(self, ending_waits()):
+            self.args = self.written = None
         pipeline.release(self)
         self.end_turn()
         pipeline.window = min(pipeline.window + 1, TICKETS_MAX)
@@ -194,6 +194,11 @@ cdef class PendingReply(Reply):
                 PyBytes_GET_SIZE(self.value) > SMALL_BUFFER_BYTES or len(pipeline.traffic.woken) > FEW_WOKEN):
             self.held, self.value = HeldBytes(self.value), None
         return pipeline.wake()
+
+    def hold_up(self, uint64_t ms):
+        """See `keep_quick`."""
+        charge_log_write(self, ms)
+        time_single(self, NULL)
 
     cdef int end_turn(self) except -1:
         """Let other large commands start in its place."""
@@ -264,6 +269,25 @@ cdef class Pipeline:
         if self.owner is not None and (self.busy or self.alone):
             self.former_owner = FormerClient(self.owner.addr, self.owner.name)
         self.owner = None
+
+    def end_step(self, int member):
+        """Tell the slow log that a scan has waited for a member since its last step. -1 stands for several,
+        or for the request that is ending. If it is this node, the scan has run here."""
+        if not self.alone or type(self.replies.first) is not PendingReply:
+            return
+        cdef PendingReply pending = <PendingReply>self.replies.first
+        cdef uint64_t now_ms = self.coordinator.env.monotonic_ms
+        if not pending.level or now_ms <= pending.waits.noted_ms:
+            return
+        cdef uint64_t gap_ms = now_ms - pending.waits.noted_ms
+        pending.start_usec += 1000 * gap_ms
+        if member != self.coordinator.roster.me:
+            if member < 0 and ending_waits() != NULL:
+                gap_ms = inherit(&pending.waits, ending_waits(), gap_ms)
+            else:
+                gap_ms = take_gap(&pending.waits, self.coordinator.env)
+            add_wait(&pending.waits, subject_of(FOR_REPLICA, member), gap_ms)
+        pending.waits.noted_ms = now_ms
 
     def trim(self):
         """Free the tables of keys under way if they are empty: a dict keeps its largest size."""

@@ -8,11 +8,11 @@ words of such a one are short, and lie in its PendingReply:
 """
 
 from cluster.bus.deadline cimport Waits
-from cluster.bus.waits cimport ending_waits, inherit
+from cluster.bus.waits cimport FOR_LOG_WRITE, THIS_NODE, add_wait, inherit, subject_of
 from cluster.placement.keys cimport PREFIX_BYTES
 from libc.stdint cimport uint64_t
 from libc.string cimport memcpy
-from resp_kv.node.slow_calls cimport SlowCalls, is_slow
+from resp_kv.node.slow_calls cimport SlowCalls, is_slow, name_of, waited_usec
 from resp_kv.resp.parser cimport Arg
 from resp_kv.routing.pipeline.pipeline cimport SHORT_WORDS_BYTES, PendingReply, first_of
 
@@ -53,15 +53,43 @@ cdef inline bint keep_plain_words(PendingReply pending, const Arg* argv, Py_ssiz
     return True
 
 
-cdef inline int note_single(PendingReply pending) except -1:
-    """Note a slow command outside a batch, whose request or job is ending."""
-    cdef SlowCalls calls = pending.pipeline.slow_calls
+cdef inline bint time_single(PendingReply pending, const Waits* later) except -1:
+    """Note a command outside a batch if it was slow. Return whether its words may still be needed."""
+    cdef SlowCalls calls = <SlowCalls>pending.pipeline.slow_calls
+    if not was_slow(pending):
+        if not may_be_held_up(pending):
+            return False
+        keep_quick(pending, pending, later)
+        return True
     cdef uint64_t usec = felt_usec(pending)
-    if calls.admits(usec, pending.pipeline.coordinator.env.monotonic_ms):
+    cdef Waits waits = all_waits(pending, later)
+    if calls.admits(name_of(pending.row), &waits, usec, pending.pipeline.coordinator.env.monotonic_ms):
         calls.note_routed(pending.pipeline.owner or pending.pipeline.former_owner, pending.row,
-                          pending.args or plain_words(pending), usec,
-                          all_waits(pending, ending_waits()), pending.level)
+                          pending.args or plain_words(pending), usec, own_usec(pending), waits, pending.level)
+    return False
+
+
+cdef inline bint may_be_held_up(PendingReply pending) noexcept:
+    """Return whether a reply leaves after the next write of the log. A client's first stands for the rest."""
+    return (pending.earlier == NULL and pending.level != 0 and not pending.pipeline.closed
+            and (<SlowCalls>pending.pipeline.slow_calls).unsent is not None)
+
+
+cdef inline int keep_quick(PendingReply pending, keeper, const Waits* later) except -1:
+    """Have `keeper.hold_up(ms)` called if that write is slow."""
+    if later != NULL and later.longest[0]:
+        pending.waits = all_waits(pending, later)
+    (<SlowCalls>pending.pipeline.slow_calls).unsent_quick.append(keeper)
     return 0
+
+
+cdef inline void charge_log_write(PendingReply pending, uint64_t ms) noexcept:
+    add_wait(&pending.waits, subject_of(FOR_LOG_WRITE, THIS_NODE), ms)
+
+
+cdef inline uint64_t own_usec(PendingReply pending) noexcept:
+    """Return for how long a command has run at this node: to start, or to scan."""
+    return pending.start_usec - min(pending.start_usec, waited_usec(&pending.waits))
 
 
 cdef inline Waits all_waits(PendingReply pending, const Waits* later) noexcept:

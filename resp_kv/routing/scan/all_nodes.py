@@ -181,6 +181,7 @@ class ClusterScans:
         does not answer is left out, as soon as it counts as unresponsive."""
         def hear(member, reply, _):
             if member in awaited:
+                client.pipeline.end_step(member)
                 awaited.pop(member)(reply, None)
 
         def watch():
@@ -238,6 +239,7 @@ class ClusterScan:
         self.refusals = Counter()          # by member
         self.awaited = {}                  # member -> what takes its answer
         self.is_watching, self.meetings = False, 0
+        self.runs_here = False             # this node is scanning its part
         self.levels = client.node.router.job_of(client, row, args).levels
         self.database = client.keyspace.database
 
@@ -274,6 +276,7 @@ class ClusterScan:
     def ask(self, command, ranges):
         """Have these members scan their ranges of slots, once the read level is known to be met."""
         def checked(error):
+            self.pipeline.end_step(-1)
             if error is None:
                 self.scan_ranges(command, ranges)
             else:
@@ -307,11 +310,21 @@ class ClusterScan:
                   else Demand.BEST if member in self.refusals else Demand.COMPLETE)
         self.awaited[member], heard = then, partial(self.hear, member, then)
         if member == self.roster.me:
-            self.scans.replicas.start(command, ranges, demand, heard, self.is_wanted)
+            self.scans.replicas.start(command, ranges, demand, heard, self.is_wanted, self.begins_here)
             return
         numbers = [command.db, command.resp, demand, *[slot for pair in ranges for slot in pair]]
         self.scans.ask(member, [[b"WALK", *[b"%d" % n for n in numbers]], command.args], SCAN_MS_MAX, heard)
         self.watch_later()
+
+    def begins_here(self):
+        """Other replicas have confirmed that this one lacks nothing."""
+        self.end_step(self.roster.me)
+        self.runs_here = True
+
+    def end_step(self, member):
+        """Account for the time until a member was heard. While this node scans, it waits for nobody."""
+        me = self.roster.me
+        self.pipeline.end_step(me if self.runs_here else -1 if member == me else member)
 
     def watch_later(self):
         if self.awaited and not self.is_watching and self.is_wanted():
@@ -330,6 +343,8 @@ class ClusterScan:
         if self.awaited.get(member) is not then:
             return
         del self.awaited[member]
+        self.end_step(member)
+        self.runs_here &= member != self.roster.me
         if error is not None:
             self.refusals[member] += 1 if error == BEHIND else 2
         then(reply, error)

@@ -33,8 +33,8 @@ class ReplicaScans:
     def __init__(self, node, coordinator):
         self.node, self.coordinator = node, coordinator
 
-    def start(self, command, ranges, demand, then, is_wanted):
-        """Answer a ScanCommand for these (first, last) slots."""
+    def start(self, command, ranges, demand, then, is_wanted, begins=lambda: None):
+        """Answer a ScanCommand for these (first, last) slots. `begins()` is called when the scan does."""
         def answer(reply, error):
             if answer in under_way:        # a failed disk ends it early
                 del under_way[answer]
@@ -46,6 +46,7 @@ class ReplicaScans:
             elif not is_complete and self.have_majorities(partitions):
                 answer(None, INCOMPLETE)
             else:
+                begins()
                 LocalScan(self.coordinator.env, self.node, command, partial(self.end, partitions, answer),
                           is_wanted, SlotRanges(self.node.keyspaces[command.db], ranges)).begin()
 

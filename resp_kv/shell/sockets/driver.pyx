@@ -352,6 +352,9 @@ cdef class Driver(Links):
         cdef uint64_t now_ns = self.read_clocks()
         self.unsent.write_usec += (now_ns - began_ns) // 1000
         note_stall(self.environment, FOR_LOG_WRITE, began_ns // 1_000_000, now_ns // 1_000_000)
+        self.unsent.calls.hold_up((now_ns - began_ns) // 1_000_000)
+        for link in self.touched_links:
+            link.hold_up((now_ns - began_ns) // 1_000_000)
 
     cdef int commit_failed(self, str reason) except -1:
         """The log could not be written: whoever wrote in this batch learns that the outcome is open.

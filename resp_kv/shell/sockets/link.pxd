@@ -44,6 +44,7 @@ cdef class Link:
     cdef public uint64_t withdrawn     # commands up to this id are refused (busy/scripts.py)
     cdef readonly bint is_slow         # clients that write wait for it
     cdef uint64_t seen_bytes_out       # at the last look
+    cdef uint64_t drained_bytes_out    # when all had last been sent
     cdef int still_looks               # since it has taken anything
     cdef Py_ssize_t largest_bytes      # of its large frames since it last had little unsent, or 0
     cdef int receive(self, const char* text, Py_ssize_t count, Coordinator coordinator) except -1

@@ -10,9 +10,13 @@ A long frame, such as an entry with a million items, travels in parts: frames of
 are its bytes in order. Each has the whole length as its annotation.
 """
 
+from cluster.bus.deadline cimport Waits
+from cluster.bus.headers cimport ReplyHeader
+from cluster.bus.results cimport PAIRED
+from cluster.bus.waits cimport FOR_LOG_WRITE, THIS_NODE, add_wait, subject_of
 from cluster.bus.wire cimport (
     COMPARE, CONSULT, CONSULTED, EXECUTE, FRAME_BYTES_MAX, GOSSIP, LEASE, READ, STANDING, VERSION, Header,
-    RELAYED, make_frame, take_frame, zero,
+    OUTCOME, RELAYED, REPLY, make_frame, take_frame, zero,
 )
 from cluster.storage.store cimport PREFETCH_MAX
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -25,6 +29,7 @@ from cluster.quorum.failure import Cause, refusal
 
 cdef enum:
     PART = 43                      # +
+    HEADER_AT = 16                 # in the bytes of a frame
     SHORT_BYTES = 4096             # such a frame is never split
     STASH_BYTES_MAX = 2 * FRAME_BYTES_MAX
 
@@ -190,6 +195,29 @@ cdef class Link:
             self.out.pass_on(part, len(part))
             self.frames_out += 1
         return True
+
+    def hold_up(self, uint64_t ms):
+        """A write of the log has taken so long: add that to the wait that each unsent reply reports. If some
+        of the output has left or is spooled, it is not known where a frame begins, and nothing changes."""
+        cdef Py_ssize_t at = 0, length
+        cdef ReplyHeader* header           # an outcome has the field in the same place
+        cdef Frame frame
+        cdef Waits waits
+        if self.outgoing or self.closed or self.out.spooled or self.bytes_out != self.drained_bytes_out:
+            return
+        while at < self.out.size:
+            try:
+                length = take_frame(self.out.start + at, self.out.size - at, &frame)
+            except BadFrame:               # its receiver deals with that
+                return
+            if length == 0:
+                return
+            if frame.kind == REPLY or (frame.kind == OUTCOME and frame.header.status != PAIRED):
+                header = <ReplyHeader*>(self.out.start + at + HEADER_AT)
+                waits = Waits(0, [header.longest_wait, 0, 0], 0)
+                add_wait(&waits, subject_of(FOR_LOG_WRITE, THIS_NODE), ms)
+                header.longest_wait = waits.longest[0]
+            at += length
 
     def carry(self, bytes frame):
         """Return the bytes that would leave for a frame, or None if the link refuses it (tests)."""

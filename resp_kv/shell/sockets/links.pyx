@@ -223,6 +223,8 @@ cdef class Links(Turns):
         left = link.stream.flush(&link.bytes_out)
         if left == BROKEN:
             return self.end_link(link, "the connection broke")
+        if not link.out.unsent():
+            link.drained_bytes_out = link.bytes_out
         self.weigh(link)
         return self.arm_link(
             link, EPOLLIN if left != SOME_LEFT else EPOLLOUT | (EPOLLIN if link.reads() else 0))

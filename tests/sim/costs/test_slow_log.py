@@ -170,3 +170,65 @@ def test_when_all_are_slow_they_are_sampled_but_not_the_slowest():
         assert f"waited for replica {address(cluster, last)}" in advice and "has left out 2" in advice
         assert {event[0]: event[3] for event in client.call("LATENCY", "LATEST")}[b"wait-replica"] >= 500
         assert take_entries(client)[-1]["key"] == b"slowest"
+
+
+@pytest.mark.parametrize("database", [0, 1])
+@pytest.mark.parametrize("rank", [0, 1])
+def test_the_other_waits_of_a_blocking_command_count(database, rank):
+    with simulated("aaa") as cluster:
+        replicas = cluster.replicas_of("k", database)
+        client, pusher = at_all(cluster, replicas[rank], database), cluster.connect(replicas[0], database)
+        client.call("RPUSH", "k", *"abc")
+        client.call("XADD", "{k}s", "*", "f", "v")
+        take_entries(client)
+        for command, own_ms in (("BLPOP k 0", 0), ("BLPOP k 0.1", 0), ("BLMOVE k {k}2 LEFT LEFT 5", 0),
+                                ("XREAD BLOCK 0 STREAMS {k}s 0", 0), ("BLPOP k 0.2", 200)):
+            cluster.machines[replicas[2]].pause(PAUSE_MS)
+            client.call(*command.split())
+            felt_ms = client.took_ms - own_ms
+            (entry,) = take_entries(client)
+            phrase, usec = next(part for part in entry["parts"] if part[0] != b"its own execution")
+            assert (entry["command"], entry["level"], phrase.decode()) == (
+                command.encode().split(), b"ALL", f"replica {address(cluster, replicas[2])}")
+            assert usec // 1000 == pytest.approx(felt_ms, abs=20), command
+        for _ in range(5):                 # the later ones join the queue without an attempt
+            cluster.loop.call_later(300, pusher.ask, [("RPUSH", "k", "v")], lambda _: None)
+            assert client.call("BLPOP", "k", 0) == [b"k", b"v"]
+            assert causes(client) == []
+
+
+def test_a_blocking_command_waits_for_an_election():
+    with simulated("aaa") as cluster:
+        leader, follower, _ = cluster.replicas_of("k", 1)
+        client = cluster.connect(follower, 1)
+        client.call("RPUSH", "k", "v")
+        take_entries(client)
+        cluster.machines[leader].crash(False)
+        cluster.wait_ms(10)
+        client.call("BLPOP", "k", 0)
+        assert causes(client) == ["an election"]
+
+
+@pytest.mark.parametrize("level", ["ONE", "QUORUM", "ALL"])
+def test_a_scan_of_all_nodes_names_the_late_one(level):
+    with simulated("aaa") as cluster:
+        client = cluster.connect(0)
+        client.call("MSET", *"a1b2c3")
+        client.call("KV.CONSISTENCY", "READ", level)
+        for command in "KEYS *", "DBSIZE", "RANDOMKEY", "SCAN 0 COUNT 1000":
+            for pause_ms in 150, 2000:
+                take_entries(client)
+                cluster.machines[2].pause(pause_ms)
+                client.call(*command.split())
+                assert causes(client) == [f"replica {address(cluster, 2)}"], (command, pause_ms)
+                cluster.wait_ms(5000)
+
+
+def test_sampling_leaves_out_no_rare_command_and_nothing_of_a_trace():
+    with simulated("abc", round_trip_ms=60) as cluster:
+        client = at_all(cluster, cluster.replicas_of("k", 1)[0], 1)
+        client.pipeline(*[("SET", "k", "v")] * 900, ("INCR", "rare"), ("SET", "k", "v"))
+        assert b"rare" in [entry["key"] for entry in take_entries(client)]
+        client.call("CONFIG", "SET", "slowlog-log-slower-than", 0)
+        client.pipeline(*[("SET", number, "v") for number in range(900)])
+        assert [entry["key"] for entry in take_entries(client)] == [b"%d" % at for at in range(772, 900)]

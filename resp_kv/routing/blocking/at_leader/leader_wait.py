@@ -76,6 +76,7 @@ class LeaderWait:
         self.signature: Hashable = None
         self.phase = Phase.NEW
         self.rank = self.due_ms = 0      # `due_ms` is 0 for no time-out
+        self.timeout_ms = 0
         self.leader = -1                 # the member in whose queues it is
         self.sends = 0                   # of the ticket towards a queue
         self.job: WaitJob | None = None  # that is under way
@@ -89,6 +90,8 @@ class LeaderWait:
 
     def begin(self, timeout_ms: int) -> None:
         origin = self.origin
+        self.timeout_ms = timeout_ms
+        self.client.time_attempt()
         if timeout_ms:
             self.due_ms = origin.env.monotonic_ms + timeout_ms
         if self.client.queued and self.command.name == "xread" and (
@@ -133,6 +136,9 @@ class LeaderWait:
             self.job = WaitJob(origin.router, Operation.ATTEMPT, self.ticket, self.key[DATABASE_AT],
                                self.args, self.levels, self.resp, rank, left_ms)
             self.job.client = self.client
+            if self.phase is not Phase.NEW:
+                self.client.discount_attempts()
+            self.client.time_attempt()
         self.is_dismissed = False
         origin.router.run(self.job, self.job_ended)
 
@@ -142,6 +148,8 @@ class LeaderWait:
         self.sends += max(0, job.encodings - 1)
         if self.ticket.number not in self.origin.waits or (self.client and self.answer is not None):
             return
+        if self.client is not None and job.operation == Operation.ATTEMPT:
+            self.client.time_attempt()
         if outcome == CANCELLED:
             self.cancelled()
         elif outcome.startswith(WAITING):
@@ -159,6 +167,8 @@ class LeaderWait:
         if self.phase is Phase.NEW:
             self.phase = Phase.WAITING
             self.args = words_in(place[PLACE.size:]) if self.command.name == "xread" else self.args
+        if self.client is not None and not 0 < self.due_ms <= origin.env.monotonic_ms:
+            self.client.discount_attempts()
         origin.watch(self.leader)
         if number and self.signature is not None and origin.queues.is_reachable(self.leader):
             args = with_keys(self.command, self.args, [b""])
@@ -327,6 +337,8 @@ class LeaderWait:
     def leave(self) -> None:
         """The client has its reply, or is gone."""
         client, self.client = self.client, None
+        if self.answer is None:
+            client.discount_attempts(self.timeout_ms)
         if self.phase is Phase.SERVED and isinstance(self.answer, Encoded) and not client.closing:
             if pops(self.command):
                 self.origin.pending_pops.confirm_soon(self.ticket, self.key)

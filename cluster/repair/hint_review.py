@@ -19,6 +19,7 @@ from cluster.versions.state import DamagedState
 from cluster.versions.version import Version
 
 PAUSE_MS_MIN = 5000            # between two walks, which take at most a tenth of the time
+UNHURRIED_REST = 200           # times the last walk, if it has asked nobody and the budget is half empty
 TURN_MS_MIN = 5                # between two pages
 ASKED_BYTES_MIN = 256          # a shorter value is not worth a request
 
@@ -29,11 +30,15 @@ class HintReview:
         self.is_walking = False
         self.cursor: bytes | None = None
         self.walks = self.began_ms = self.due_ms = self.awaited = 0
+        self.unhurried_due_ms = 0
+        self.has_asked = False             # in the last walk
         self.wait_ms = 0.0
         self.freed_bytes: list[int] = []   # by target: all that was kept before the walk, less what it found
 
     def tick(self, now_ms: int) -> None:
-        if now_ms >= self.due_ms:
+        """A walk passes all markers, so one that only corrects a figure must be rare in a long absence."""
+        if now_ms >= self.due_ms and (now_ms >= self.unhurried_due_ms or self.has_asked or any(
+                2 * tally.bytes > self.hints.bytes_max for tally in self.hints.tallies)):
             self.begin()
 
     def begin(self) -> None:
@@ -44,6 +49,7 @@ class HintReview:
             return
         self.is_walking, self.cursor, self.began_ms = True, bytes([HINTS_FIRST]), self.env.monotonic_ms
         self.freed_bytes = [tally.total_bytes for tally in tallies]
+        self.has_asked = False
         self.next_page()
 
     def next_page(self) -> None:
@@ -81,6 +87,7 @@ class HintReview:
         if living and roster.me not in replicas:
             near = [member for member in living if roster.dcs[member] == roster.dcs[roster.me]] or living
             self.awaited += 1
+            self.has_asked = True
             self.coordinator.read_at(near[self.walks % len(near)], key,
                                      self.coordinator.defaults.read_timeout_ms, Question(self, hint))
 
@@ -99,6 +106,7 @@ class HintReview:
     def end(self) -> None:
         now_ms = self.env.monotonic_ms
         self.is_walking, self.due_ms = False, now_ms + max(PAUSE_MS_MIN, REST * (now_ms - self.began_ms))
+        self.unhurried_due_ms = now_ms + UNHURRIED_REST * (now_ms - self.began_ms)
         self.walks += 1
 
 

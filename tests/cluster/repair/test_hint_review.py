@@ -75,3 +75,16 @@ def test_a_late_answer_does_not_bring_a_delivered_hint_back(mesh):
     expire_at_replicas(mesh)
     walk(mesh, deliver)
     assert is_gone(hint_in(mesh))
+
+
+@pytest.mark.parametrize("bytes_max, begins", [(1000, False), (len(KEY), True)])
+def test_a_long_walk_over_markers_is_soon_repeated_only_for_a_short_budget(mesh, bytes_max, begins):
+    expire_at_replicas(mesh)
+    walk(mesh)
+    walk(mesh)
+    review = mesh.nodes[KEEPER].whole.hint_review
+    review.began_ms -= 1000
+    review.end()
+    review.hints.bytes_max, walks = bytes_max, review.walks
+    review.tick(review.due_ms)
+    assert review.walks == walks + begins

@@ -19,6 +19,7 @@ from resp_kv.shell.periodic import until_next
 
 LOOK_S = 2.0
 CPU_REST = 200                     # times the CPU time of a sample: half a percent of one thread
+UNWATCHED_CPU_REST = 1000          # the same while writes go on, and nobody needs the estimate
 WALL_REST, WALL_REST_S_MAX = 10, 60.0      # the same for its duration, which a slow disk prolongs
 RETRY_MS = 60_000                  # after a sample that could not read everything
 
@@ -39,7 +40,9 @@ class Estimator:
         self.sampled: object = None        # the state in which the last sample began
         self.sampled_limits = (0, 0)
         self.outdated_ms = ENDLESS         # when time alone may change the result
-        self.rested_s = 0.0
+        self.rested_s = self.unwatched_rested_s = 0.0
+        self.is_needed = False             # since the last sample: somebody has asked, or the disk is short
+        self.looked_position = 0           # of the log, at the last look
         self.count, self.cpu_s = 0, 0.0    # of all samples
         self.logged_less_stored = 0        # grows by whatever is freed
 
@@ -51,14 +54,21 @@ class Estimator:
         return self.latest().summary()
 
     def stats(self) -> dict[str, int | str]:
+        self.is_needed = True
         return self.latest().fields() | {"dead_estimates": self.count,
                                          "dead_estimates_cpu_usec": int(self.cpu_s * 1e6)}
 
     async def run_forever(self) -> None:
         while not self.background.stopping:
-            if self.loop.time() >= self.rested_s and self.is_outdated():
+            if self.has_rested() and self.is_outdated():
                 self.on_estimate(await self.refresh())
             await asyncio.sleep(until_next(self.loop, LOOK_S))
+
+    def has_rested(self) -> bool:
+        is_quiet = self.engine.written_position == self.looked_position
+        self.looked_position = self.engine.written_position
+        now_s = self.loop.time()
+        return now_s >= self.rested_s and (self.is_needed or is_quiet or now_s >= self.unwatched_rested_s)
 
     def is_outdated(self) -> bool:
         return self.state() != self.sampled or self.expiry_ms() >= self.outdated_ms or (
@@ -104,6 +114,8 @@ class Estimator:
         self.cpu_s += cpu_s
         wall_rest_s = min(WALL_REST_S_MAX, WALL_REST * (self.loop.time() - began_s))
         self.rested_s = began_s + max(CPU_REST * cpu_s, wall_rest_s)
+        self.unwatched_rested_s = began_s + UNWATCHED_CPU_REST * cpu_s
+        self.is_needed = False
 
     def stored_bytes(self) -> int:
         return log_bytes(self.engine) + sum(int(table.file_bytes) for table in self.engine.version.tables())

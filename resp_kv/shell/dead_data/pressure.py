@@ -38,6 +38,7 @@ class Pressure:
         room = self.space.room_bytes()
         self.most_room_bytes = max(self.most_room_bytes, room)
         if room < ROOM_SHARE * self.most_room_bytes and room < self.space.used_bytes():
+            self.reclamation.estimator.is_needed = True
             self.is_due.set()
 
     def on_estimate(self, estimate: DeadData) -> None:
@@ -52,6 +53,7 @@ class Pressure:
                 self.space.note_garbage()
         if room >= used:
             return
+        self.reclamation.estimator.is_needed = True
         worthwhile = max(GAIN_BYTES_MIN, GARBAGE_SHARE_MIN * used, (1 - ROOM_SHARE) * room)
         if has_grown and estimate.reclaimable_bytes >= worthwhile:
             self.is_due.set()

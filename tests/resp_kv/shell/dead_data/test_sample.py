@@ -109,6 +109,21 @@ def test_replaced_tables_count_until_their_snapshot_is_closed(rig):
     assert estimator.snapshot_bytes() == 0
 
 
+def test_the_long_rest_ends_when_writes_stop_or_somebody_asks(rig):
+    def has_rested_after_a_write():
+        rig.run("INCR", "counter")
+        rig.store.commit()
+        return estimator.has_rested()
+
+    loop = SimpleNamespace(time=lambda: 2)
+    estimator = Estimator(SimpleNamespace(engine=rig.engine, background=None, loop=loop, shared=rig))
+    estimator.rested_s, estimator.unwatched_rested_s = 1, 5
+    assert not has_rested_after_a_write()
+    assert estimator.has_rested()
+    estimator.stats()
+    assert has_rested_after_a_write()
+
+
 def test_a_kept_file_counts_once_and_only_if_the_engine_is_done_with_it(tmp_path):
     for name in ("1.sst", "checkpoint/2.sst", "kv-backup.tmp/3.sst", "kept-log/4.log", "kept-log/5.log"):
         (tmp_path / name).parent.mkdir(exist_ok=True)

@@ -16,6 +16,7 @@ from tests.e2e.two_servers import free_port
 SAMPLES = 5
 ORDER = Random(0)                  # of two stores in a turn
 PAUSE_S = 0.05                     # before a sample, so that one flush does not spoil several
+BACKLOG_PAUSES_MAX, QUIET_SHARE = 40, 0.1
 WARMING_BATCHES, WARMING_BYTES = 25, 10_000
 # A table's fixed parts and a node's own records vary by kilobytes, which is more than some rows keep alive.
 RESTING_DATA, RESTING_DATABASE = Row("resting", 1000, "SET k<new> <value>"), 15
@@ -106,9 +107,20 @@ def compare_cpu(young: History, old: History, sample_count: int) -> Figure:
     for _ in range(SAMPLES):
         old.run((2 * OLD_UNITS - 1) * sample_count)
         young.run(sample_count)
+    await_backlog(old.store)
     pairs = [sample_us([young, old], sample_count) for _ in range(SAMPLES)]
     young_us, old_us = map(median, zip(*pairs))
     return Figure(young.row.name, "CPU, µs", young_us, old_us, median(late / early for early, late in pairs))
+
+
+def await_backlog(store: AgingStore) -> None:
+    """The old store has just had 19 times the load, whose deferred work belongs to no sample. The wait is
+    short, so background work that goes on still counts."""
+    for _ in range(BACKLOG_PAUSES_MAX):
+        before = sum(store.cpu_seconds())
+        time.sleep(PAUSE_S)
+        if sum(store.cpu_seconds()) - before < QUIET_SHARE * PAUSE_S:
+            return
 
 
 def sample_us(histories: list[History], count: int) -> list[float]:

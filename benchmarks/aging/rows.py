@@ -110,7 +110,7 @@ TYPES = {
         *small_and_large("set", "SADD k <new>", "SREM k <old>; SISMEMBER k <half>", "SMEMBERS k", "SCARD k"),
         Row("set-refilled", 1, f"DEL k; SADD k {MEMBERS}", "SREM k <new>:0; SMEMBERS k", size="DBSIZE",
             held_bytes=MEMBER_COUNT * MARKER_BYTES, weight=50),
-        Row("sets-deleted", 4, f"SADD k<new> {MEMBERS}", "DEL k<old>", size="DBSIZE",
+        Row("sets-deleted", 10, f"SADD k<new> {MEMBERS}", "DEL k<old>", size="DBSIZE",
             held_bytes=MEMBER_COUNT * MARKER_BYTES, weight=50),
         *small_and_large("zset", "ZADD k <new> <new>", "ZPOPMIN k; ZRANK k <half>", "ZRANGE k 0 -1",
                          "ZCARD k"),

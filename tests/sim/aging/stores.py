@@ -52,6 +52,7 @@ def compact(engine, limits):
         engine.run_steps(*limits)
         engine.schedule.note_wasteful(table.number for table in engine.version.tables())
     engine.run_steps(*limits)
+    engine.cache.evict_others(set(), 0, 1 << 30)       # as the reclaimer does for the tables that are gone
 
 
 class OneNode:
@@ -94,6 +95,8 @@ class ThreeNodes:
         self.nodes = [machine.node for machine in cluster.machines if machine.node]
         self.engines = [node.engine for node in self.nodes]
         self.purgers = [FieldPurger(node.front) for node in self.nodes]
+        for node in self.nodes:
+            node.coordinator.affinity.rate_min = 0         # so that one leader serves the whole history
         cluster.wait_ms(3000)
 
     @property
@@ -113,11 +116,16 @@ class ThreeNodes:
             client.ask([command], replies.append)
         self.cluster.wait_until(lambda: len(replies) == len(commands))
         self.cluster.wait_ms(PAUSE_MS)
+        while self.start_purges():
+            self.cluster.wait_until(lambda: not any(purger.jobs for purger in self.purgers))
+        return checked(replies)
+
+    def start_purges(self):
+        """Return whether any is under way. A node starts only a few at a time."""
         for node, purger in zip(self.nodes, self.purgers):
             node.deliver(purge_fields, purger)
-        self.cluster.wait_until(lambda: not any(node.inbox for node in self.nodes)
-                                and not any(purger.jobs for purger in self.purgers))
-        return checked(replies)
+        self.cluster.wait_until(lambda: not any(node.inbox for node in self.nodes))
+        return any(purger.jobs for purger in self.purgers)
 
     def without_compactions(self):
         return patch.object(type(self.nodes[0]), "run_steps", lambda node: None)

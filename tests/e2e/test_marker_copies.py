@@ -63,17 +63,21 @@ def has_shrunk(member):
 
 
 def test_dumps_backups_salvage_and_refills(node, tmp_path):
-    kept, expired, backups = values_named(b"kept"), values_named(b"expired"), tmp_path / "backups"
+    persisted, expired, backups = values_named(b"kept"), values_named(b"expired"), tmp_path / "backups"
+    unhinted = values_named(b"unhinted")       # hints may bring all other values before any table does
+    kept = persisted | unhinted
     with Cluster(tmp_path, "--cluster-partitions", "4", "--log-keep-bytes", "1gb") as cluster:
         first, address = cluster[0], f"127.0.0.1:{cluster[0].port}"
-        for (database, key), value in (kept | expired).items():
+        for (database, key), value in (persisted | expired).items():
             send(first, database, "SET", key, value, "EX", HOUR_S, *["NX"] * (b"causal" in key))
+        for (database, key), value in unhinted.items():
+            send(first, database, "SET", key, value)
         cluster.catch_up()
         run("backup", backups, *at(cluster))
         then = written(max(map(pass_time, cluster.clients())))
         cluster.kill(2)
         cluster.wait_for_loss(2)
-        for database, key in kept:
+        for database, key in persisted:
             send(first, database, "PERSIST", key)
         for database, key in expired:
             send(first, database, "PEXPIRE", key, 500)
@@ -103,4 +107,4 @@ def test_dumps_backups_salvage_and_refills(node, tmp_path):
     assert contents(node) == kept and {send(node, database, "TTL", key) for database, key in kept} == {-1}
     run("restore", backups, "--time", then, "--to", f"redis://127.0.0.1:{node.port}")
     assert contents(node) == kept | expired
-    assert all(send(node, database, "TTL", key) > 0 for database, key in kept | expired)
+    assert all(send(node, database, "TTL", key) > 0 for database, key in persisted | expired)

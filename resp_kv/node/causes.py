@@ -22,7 +22,7 @@ class Wait(NamedTuple):
         return f"replica {self.node}" if self.cause is REPLICA else f"{self.cause.phrase} on {self.node}"
 
 
-EXECUTION = Cause("execution", "its own execution")
+EXECUTION = Cause("execution", "the execution itself")
 UNKNOWN = Cause("unknown", "something that was not recorded")
 REPLICA = Cause("replica", "other nodes")
 CAUSES = {

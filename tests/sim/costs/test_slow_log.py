@@ -25,7 +25,8 @@ def take_entries(client):
                for one in client.call("SLOWLOG", "EXPLAIN", -1)]
     client.call("SLOWLOG", "RESET")
     for entry in entries:
-        entry["waits"] = [phrase.decode() for phrase, _ in entry["parts"] if phrase != b"its own execution"]
+        entry["waits"] = [phrase.decode() for phrase, _ in entry["parts"]
+                          if phrase != b"the execution itself"]
     return [entry for entry in reversed(entries) if entry["waits"]]
 
 
@@ -187,7 +188,7 @@ def test_the_other_waits_of_a_blocking_command_count(database, rank):
             client.call(*command.split())
             felt_ms = client.took_ms - own_ms
             (entry,) = take_entries(client)
-            phrase, usec = next(part for part in entry["parts"] if part[0] != b"its own execution")
+            phrase, usec = next(part for part in entry["parts"] if part[0] != b"the execution itself")
             assert (entry["command"], entry["level"], phrase.decode()) == (
                 command.encode().split(), b"ALL", f"replica {address(cluster, replicas[2])}")
             assert usec // 1000 == pytest.approx(felt_ms, abs=20), command

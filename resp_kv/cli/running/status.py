@@ -21,6 +21,7 @@ from resp_kv.cli.running.dead_data import dead_data_in, lines_about
 from resp_kv.cli.running.imports import stopped_imports
 from resp_kv.cli.running.transfers import Transfer, obstacles_in, transfers_in
 from resp_kv.cli.running.upgrade import next_step, version_of
+from resp_kv.dead_data import DeadData
 from resp_kv.printable import size
 
 ASK_S = 5.0
@@ -255,9 +256,9 @@ def row_of(sight, address):
             "clients": int(info["connected_clients"]), "memory_bytes": int(info["used_memory_rss"]),
             "disk_bytes": int(info["table_bytes"]) + int(info["log_bytes"]),
             "version": info["resp_kv_version"]}
-        if int(info.get("dead_estimated_ms", 0)):
-            row["dead_bytes"] = int(info["dead_bytes"])
-            row["reclaimable_bytes"] = int(info["dead_reclaimable_bytes"])
+        if dead := DeadData.from_fields(info):
+            row["dead_bytes"] = dead.total_bytes
+            row["reclaimable_bytes"] = dead.reclaimable_bytes
     if address in sight.failures:
         row["error"] = str(sight.failures[address])
     return row

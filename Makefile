@@ -50,7 +50,7 @@ ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
 .PHONY: help build serve cluster test test-ci test-release test-cost test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy $(LINTERS) test-bytecode format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
-	bench-aging bench-distance bench-follow bench-json bench-levels bench-memory bench-nodes bench-scale bench-sustained bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER) \
+	bench-across bench-aging bench-distance bench-follow bench-json bench-levels bench-memory bench-nodes bench-scale bench-sustained bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER) \
 	ci-in-turn ci-old-releases ci-this-release ci-mixed-releases ci-failover-and-upgrade ci-simulator
 ifneq ($(FLAGS_NOW),$(shell cat $(FLAGS) 2> /dev/null))
 .PHONY: $(FLAGS)
@@ -198,6 +198,9 @@ bench: $(READY)  ## side by side with redis-server
 
 bench-cluster: $(READY)  ## three nodes beside a redis-server and its two replicas; ARGS="--only families" takes 6 minutes, "--only sizes" has real sizes
 	$(BIN)/python -m benchmarks.cluster $(ARGS)
+
+bench-across: $(READY)  ## transactions across slots beside those of a whole database; ARGS="--short --only mixed"
+	$(BIN)/python -m benchmarks.across $(ARGS)
 
 bench-levels: $(READY)  ## what naming a level costs, and what each level gives and takes; 6 minutes
 	$(BIN)/python -m benchmarks.levels $(ARGS)

@@ -20,6 +20,7 @@ from hypothesis import HealthCheck, settings
 
 from tests import levels
 from tests.invariants import no_broken_invariant
+from tests.shared_bytes import check_shared_bytes
 
 # Hundreds of processes start here. Each would compile all modules anew where nothing may be kept.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
@@ -147,6 +148,12 @@ def tmp_path(request, tmp_path_factory):
 def broken_invariants():
     with no_broken_invariant() as broken:
         yield broken
+
+
+@pytest.fixture(autouse=True)
+def intact_shared_bytes():
+    yield
+    check_shared_bytes()
 
 
 @pytest.fixture(autouse=True, scope="module")

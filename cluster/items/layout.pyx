@@ -74,7 +74,10 @@ cpdef bytes prefix_for(bytes stored, uint8_t tag, uint64_t generation):
 
 
 cpdef bytes stored_at(bytes key):
-    """Return the key under which the store has an item, or the same for a bound of such keys."""
+    """Return the key under which the store has an item, or the same for a bound of such keys. The empty
+    bound lies before all keys, so it becomes the one before all items."""
+    if not key:
+        return bytes([ITEM_BIT])
     cdef bytes stored = PyBytes_FromStringAndSize(NULL, len(key))
     memcpy(PyBytes_AS_STRING(stored), PyBytes_AS_STRING(key), len(key))
     PyBytes_AS_STRING(stored)[0] += <char>ITEM_BIT

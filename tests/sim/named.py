@@ -21,6 +21,7 @@
     elements  lists, sets, sorted sets and streams in any weather: see elements/
     growth    the same, and hashes, large and with tiny pages
     transactions   banks and locks, which must be strictly serializable: see transactions/
+    across    transactions across slots, beside plain commands of their keys: see across/
     register  plain SETs beside logged commands of one key: see failover/register.py
     centres   the same in several data centres: see failover/centres.py
     bystanders   blocked clients get each element once while another node fails (waiting/bystanders.py)
@@ -72,6 +73,7 @@
 
 from functools import partial
 
+from tests.sim.across.scenario import across
 from tests.sim.changes import draw_changes
 from tests.sim.clock import stream
 from tests.sim.disks.scenario import bank_disk, whole_disk
@@ -471,6 +473,7 @@ SCENARIOS = {"whole-disk": whole_disk, "bank-disk": bank_disk, "watches": watche
 SCENARIOS |= {name: partial(listeners, name) for name in ("tracking", "expiry", "subscriptions")}
 SCENARIOS["contended"] = contended
 SCENARIOS["local-pushes"] = local_pushes
+SCENARIOS["across"] = across
 SCENARIOS["markers"] = markers
 SCENARIOS["mixed"] = partial(mixed, draw_options)
 SCENARIOS |= {f"mixed-{name}": partial(mixed, SCENARIOS[name])

@@ -66,18 +66,21 @@ def text_of(reply):
 
 
 class Database:
-    """`watches` has each Watch that no write has broken yet, by the number of its operation."""
+    """`watches` has each Watch that no write has broken yet, by the number of its operation. `passed` has
+    (key, deadline) where keys reach their deadlines one by one."""
 
-    def __init__(self, entries=(), watches=(), now_ms=0):
+    def __init__(self, entries=(), watches=(), now_ms=0, passed=frozenset()):
+        self.passed = passed
         self.entries, self.watches, self.now_ms = dict(entries), dict(watches), now_ms
 
     def copy(self):
-        return Database(self.entries, self.watches, self.now_ms)
+        return Database(self.entries, self.watches, self.now_ms, self.passed)
 
     def part_for(self, family):
         """Return the database of the keys that begin with a letter."""
         return Database([item for item in self.entries.items() if item[0][0] == family],
-                        [item for item in self.watches.items() if item[1].keys[0][0] == family], self.now_ms)
+                        [item for item in self.watches.items() if item[1].keys[0][0] == family], self.now_ms,
+                        self.passed)
 
     def frozen(self):
         return frozenset(self.entries.items()), frozenset(self.watches.items())
@@ -95,6 +98,11 @@ class Database:
             if 0 < entry.deadline_ms <= now_ms:
                 self.store(key, None)
 
+    def pass_deadline(self, key, deadline_ms):
+        self.passed |= {(key, deadline_ms)}
+        if self.do_pexpiretime(key) == deadline_ms:
+            self.store(key, None)
+
     def value_of(self, key, wanted):
         entry = self.entries.get(key)
         if entry is not None and entry.type != wanted:
@@ -105,7 +113,8 @@ class Database:
         """Replace a key, or delete it if `entry` is None, empty or expired. Return whether it existed."""
         has_existed = self.entries.pop(key, None) is not None
         is_written = entry and entry.value != EMPTY[entry.type]    # Redis 7 stores even what has expired
-        if is_written and not 0 < entry.deadline_ms <= self.now_ms:
+        if is_written and not (
+                0 < entry.deadline_ms <= self.now_ms or (key, entry.deadline_ms) in self.passed):
             self.entries[key] = entry
         if self.watches and (has_existed or is_written):
             self.watches = {number: watch for number, watch in self.watches.items() if key not in watch.keys}
@@ -199,10 +208,13 @@ class Database:
 
     def do_incrby(self, key, amount):
         value = self.do_get(key) or "0"
-        if not value.isdigit():
+        if not value.removeprefix("-").isdigit():
             raise Refusal("ERR")
         self.change(key, "string", str(int(value) + int(amount)))
         return int(value) + int(amount)
+
+    def do_decrby(self, key, amount):
+        return self.do_incrby(key, -int(amount))
 
     def do_incr(self, key):
         return self.do_incrby(key, 1)

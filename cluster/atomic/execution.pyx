@@ -371,6 +371,9 @@ cdef class Execution(Proposer):
             if view.used is not None and not view.lacks():
                 view.finish()
         except NeedsDisk:
+            if view.held_key is not None:
+                self.wait_for_mark()
+                return False
             self.look_ahead()
             if view.used is None or not view.used.is_loading:
                 self.read_wanted()
@@ -397,6 +400,22 @@ cdef class Execution(Proposer):
             return False
         return True
 
+    def wait_for_mark(self):
+        """A transaction holds a key of the last run. Its next step needs the locks of this task."""
+        key, lane = self.view.held_key, self.view.held_lane
+        if not self.keys:
+            self.end(IN_USE, RETRY_LOCKED)
+        elif self.task.is_impatient and not names_one_key(self):
+            self.end(IN_USE)
+        elif not self.locks.mark_waits.add(self, key, lane):
+            self.end(TOO_MANY)
+        else:
+            begin_wait(&self.deadline.waits, self.coordinator.env, FOR_LOCK)
+            del self.locks.running[self]
+            self.runs = 0
+            self.forget_read()
+            self.unlock()
+
     # -- keys that it did not name ------------------------------------------------------------
 
     cdef bint may_change(self, dict keys) except -1:
@@ -420,7 +439,7 @@ cdef class Execution(Proposer):
         """Return whether a stored key may change together with one that the task names. The receipt of a
         blocked client that the task serves may."""
         cdef int unit = unit_of(key)
-        if <unsigned char>key[DATABASE_AT] == RECEIPTS:
+        if <unsigned char>key[DATABASE_AT] == RECEIPTS or key in self.keys:
             return True
         for named in self.task.keys:
             if unit_of(named) == unit:

@@ -9,6 +9,7 @@ cdef class Locks:
     cdef Py_ssize_t arrivals               # of all that have ever waited
     cdef bint has_timer
     cdef readonly object shared_reads      # the SharedReads of those who wait
+    cdef readonly object mark_waits        # the MarkWaits of those whose keys a transaction holds
     cpdef bint acquire(self, dict keys) except -1
     cdef bint are_held(self, dict keys) except -1
     cdef bint are_only(self, dict keys) except -1

@@ -13,6 +13,7 @@ as having arrived one time-out earlier.
 
 from heapq import heappop, heappush
 
+from cluster.atomic.mark_waits import MarkWaits
 from cluster.branches import reached
 
 WAITERS_MAX = 10_000
@@ -42,6 +43,7 @@ cdef class Locks:
         self.env, self.shared_reads = env, shared_reads
         self.queues, self.running, self.working = {}, {}, set()
         self.distant_turns = {}
+        self.mark_waits = MarkWaits(env)
 
     @property
     def held(self):

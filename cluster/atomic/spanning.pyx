@@ -14,7 +14,7 @@ from cluster.commits.leader cimport COMMITTED, DEPOSED, UNKNOWN, Entry, Leader, 
 from cluster.commits.log cimport group_of
 from cluster.commits.logs cimport CommitLogs
 from cluster.commits.lookahead cimport DEPTHS, prefetch_log
-from cluster.placement.keys cimport SLOTS, unit_of
+from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, unit_of
 from cluster.quorum.plan cimport Plan
 from cluster.storage.replica cimport slot_of
 from cluster.versions.version cimport Version
@@ -58,7 +58,7 @@ cdef class SpanningExecution(LoggedExecution):
         commits, so it must run without the other logs."""
         cdef Entry entry
         for key in self.view.read_staged or ():
-            if unit_of(key) >= SLOTS:
+            if unit_of(key) >= SLOTS and key[DATABASE_AT] != RECEIPTS:
                 return False
         for entry in self.entries.values():
             if not entry.leader.accepts(entry.head.term, size):

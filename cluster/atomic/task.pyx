@@ -49,6 +49,10 @@ cdef class Task(Sink):
         """Return whether a key is read only once a run has looked at it."""
         return False
 
+    def may_pass_marks(self, key):
+        """Return whether it is shown the old value of a stored key that a transaction across slots holds."""
+        return False
+
     cpdef bint is_wanted(self) except -1:
         """Return whether somebody still waits for the reply. If not, nothing is read or written."""
         return True

@@ -60,6 +60,10 @@ cdef class View:
     cdef dict seen_writes                  # stored key -> the dot of a plain write that may be under way
     cdef bint has_broken_filter            # it has used a key that a busy signal had promised to leave alone
     cdef bint leaves_filter                # it has used a key outside the filter, so later runs promise none
+    cdef public bint passes_marks          # the run is shown keys that a transaction holds, as they are
+    cdef bytes held_key                    # such a key that has ended the run, or None
+    cdef uint64_t held_lane                # the lane of its mark
+    cdef int meet_mark(self, bytes key, uint64_t lane) except -1
 
     cdef int find(self, bytes key, Row* row) except -1
     cdef int find_own(self, bytes key, Row* row) except -1

@@ -8,7 +8,8 @@ A View is one command, transaction or batch. Handlers see it through keyspace_vi
     3. in this node's store, under its read lease or after a shared read; otherwise at a quorum (reader.pyx)
 
 `find` gives the encoded record, and decodes nothing unless versions have to be merged. `state` gives the
-same as a State. The overlay holds either form.
+same as a State. The overlay holds either form. Neither gives a key that a transaction across slots holds:
+the run ends as if the key had to be read, and its Execution waits (mark_waits.py).
 
 What a command writes is
 
@@ -38,6 +39,7 @@ from cluster.storage.flush_records cimport flush_key, flushed_database
 from cluster.storage.missed_writes cimport horizon_in, missed_in, missed_range, with_write_kept
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, Store
 from cluster.versions.causal import observe, observe_annotations, observe_state
+from cluster.versions.expiry cimport is_held, is_mark, lane_in
 from cluster.versions.fields cimport Dot, below
 from cluster.versions.head cimport exists, is_head, items_in, packed_bytes
 from cluster.versions.hlc cimport LOGICAL_BITS
@@ -113,6 +115,8 @@ cdef class View:
             self.written, self.valued, self.late, self.overruled = {}, {}, None, None
         self.builds_on_value = self.has_run_script = self.is_too_large = False
         self.counted_bytes = 0
+        self.passes_marks = False
+        self.held_key = None
         self.stamped_plan = self.flush_record = self.overwritten = self.seen_writes = None
         if self.coordinator is not None:
             self.run_ms = self.coordinator.env.steady_ms()
@@ -188,6 +192,8 @@ cdef class View:
         elif written is None and self.leader is not None and not (
                 key in self.states or self.has_flushed(key)):
             answer = self.find_own(key, row)
+            if answer == FOUND and is_held(row) and not self.passes_marks:
+                answer = PENDING
             if answer != PENDING:
                 self.note_read(key, row.hlc if answer == FOUND else 0, row.actor if answer == FOUND else 0)
         if answer == PENDING:
@@ -481,6 +487,7 @@ cdef class View:
         cdef State state = self.written_state(key)
         cdef bint is_own = state is not None
         cdef Sibling shown
+        cdef uint64_t lane
         if state is None and self.flush_record is not None and self.has_flushed(<bytes>key):
             state = blind(self.flush_record.hlc, self.flush_record.actor, b"", True)
         if state is None:
@@ -492,12 +499,23 @@ cdef class View:
             state = None if self.guessing is None else guess(self, key)
         if state is None:
             raise NeedsDisk
+        if not is_own and not self.passes_marks and (lane := lane_of(state)):
+            self.meet_mark(key, lane)
         if self.leader is not None:
             self.valued.setdefault(key, False)
             if not is_own:
                 shown = winner(state)
                 self.note_read(key, 0 if shown is None else shown.hlc, 0 if shown is None else shown.actor)
         return state
+
+    cdef int meet_mark(self, bytes key, uint64_t lane) except -1:
+        """Raise NeedsDisk, unless the task may see a held key. A guess may show a mark that is gone."""
+        if self.execution is None or self.execution.task.may_pass_marks(key):
+            return 0
+        is_guess = key in self.wanted and (key not in self.states or self.wanted[key] is GUESSED)
+        if not is_guess:
+            self.held_key, self.held_lane = key, lane
+        raise NeedsDisk
 
     @property
     def unread(self):
@@ -586,7 +604,8 @@ cdef class View:
         cdef Sibling shown = winner(state)
         if self.leader is not None and shown is not None and not (
                 shown.actor & (1 | LOG_ACTOR | LOCAL_LOG_ACTOR)
-                or shown.hlc < self.coordinator.replica.verified[self.leader.log.partition]):
+                or shown.hlc < self.coordinator.replica.verified[
+                    self.coordinator.roster.plan_of(key).partition]):
             self.written[key] = state
 
     cdef int overwrite(self, bytes key, bytes value, bint tombstone, uint64_t deadline_ms,
@@ -699,6 +718,14 @@ cdef class View:
                 if has_plain_writes(self.leader.plan, <uint8_t>key[DATABASE_AT]):
                     add_missed_range(self, version, versions)
         return versions if self.used is None else versions + self.used.versions()
+
+
+cdef inline uint64_t lane_of(State state) except? 0:
+    """Return the lane of the transaction that holds a key, or 0."""
+    for sibling in state.siblings:
+        if is_mark((<Sibling>sibling).deadline_ms):
+            return lane_in((<Sibling>sibling).deadline_ms)
+    return 0
 
 
 cdef bint may_log_flush(View view) except -1:

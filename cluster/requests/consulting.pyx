@@ -20,6 +20,7 @@ from cluster.requests.charging cimport charge_silence
 from cluster.requests.reads cimport Read, lend
 from cluster.requests.request cimport OTHER_TYPE
 from cluster.storage.store cimport FOUND, PENDING
+from cluster.versions.expiry cimport is_held
 from cluster.versions.head cimport is_head
 from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Unwrapped
@@ -313,6 +314,8 @@ cdef class Owed(Sink):
         if not (<Read>request).found:
             return self.take(NO_STRING)
         lend(<Read>request, &row)
+        if is_held(&row):                  # the client's node reads it itself, and then waits
+            return self.take(ON_DISK)
         return self.take(shown(&row, self.answers.consulting.env.clock.now_ms))
 
     cdef int take(self, bytes answer) except -1:

@@ -32,6 +32,7 @@ from cluster.requests.known_values cimport offer_value, take_offered
 from cluster.requests.request cimport database_in
 from cluster.storage.replica cimport COLD, TAKEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
+from cluster.versions.expiry cimport is_held
 from cluster.versions.marker cimport lacks_live_value
 from cluster.versions.purging cimport is_outlived
 from cluster.versions.row cimport newest_in
@@ -86,7 +87,7 @@ cdef class Reads(Course):
 
     cdef int look(self, const char* key, uint32_t size, int level, uint64_t steady_ms, Row* row) except -1:
         """What this node has of a stored key, FOUND or ABSENT, where that is all that was acknowledged and is
-        at hand; else PENDING. `steady_ms`: now. Raises levels.BadLevel."""
+        at hand and not held; else PENDING. `steady_ms`: now. Raises levels.BadLevel."""
         cdef Plan plan
         cdef Need need
         cdef int found
@@ -106,7 +107,9 @@ cdef class Reads(Course):
         except StoreError:                 # the other replicas are asked
             return PENDING
         self.is_cold = found == PENDING
-        return PENDING if found == FOUND and not self.clock.believes(newest_in(row)) else found
+        if found == FOUND and (is_held(row) or not self.clock.believes(newest_in(row))):
+            return PENDING
+        return found
 
     cdef State alone(self, bytes key, int level, bint building):
         """What this node has of a stored key, where that is all that was acknowledged and is at hand; else

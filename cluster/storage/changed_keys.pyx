@@ -2,10 +2,11 @@
 
 Clients that wait for keys *heed* those, and hear how new each is. Client-side caching *watches* all keys, and
 hears which of the writes a leader announces. A write pays one look into a small table while nobody does
-either.
+either. The open parts of transactions across slots are always noted, so that none is left behind.
 """
 
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, WHOLE, is_item_database
+from cluster.storage.hidden_keys cimport is_part_key
 from cluster.versions.row cimport LOG_ACTOR
 
 EVERYTHING = b""
@@ -20,8 +21,11 @@ cdef class ChangedKeys:
 
     def __cinit__(self):
         self.heeded, self.changed = {}, {}
+        self.open_parts = {}
 
     cdef int note_write(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
+        if is_part_key(key, key_bytes):
+            return note_part(self.open_parts, key[:key_bytes], row)
         if self.heeds[<uint8_t>key[BUCKET_AT]] and key[:key_bytes] in self.heeded:
             self.changed[key[:key_bytes]] = row.hlc, bool(row.tombstone)
         if self.touched is not None and <uint8_t>key[0] < SLOTS >> 8 and (
@@ -82,6 +86,14 @@ cdef class ChangedKeys:
         """What was just merged into a stored key came from no commit log, even if the greatest dot did."""
         if key in self.touched:
             self.touched[key] = UNANNOUNCED
+
+
+cdef int note_part(dict open_parts, bytes key, const Row* row) except -1:
+    if row.deadline_ms or not row.value_bytes:
+        open_parts.pop(key, None)
+    else:
+        open_parts[key] = row.hlc, row.value[0]
+    return 0
 
 
 cdef tuple note_of(const char* key, const Row* row):

@@ -149,6 +149,10 @@ POP_ASK = Timer(1000, 3)               # the end of nearly every pop has come by
 POP_ASK_WITNESSES = Timer(250, 1)      # between two questions about a pop whose origin is lost
 POP_CONNECT = Timer(3000, 4)           # in which a node that has just started meets the others
 POP_RETURN = Timer(2000, 2)            # in which a replica that was away hears of an undone pop
+HELD_KEY = Timer(300, 6)               # before the node of a transaction is asked whether that still runs
+ATTEMPT_ANSWER = Timer(400, 1)         # for its answer, before the transaction is aborted
+PART_TURN = Timer(1000, 8)             # the other replicas leave an open part to its leader
+OPEN_DECISION = Timer(5000, 8)         # in which a lane's next attempts replace most decisions
 UNDO_TURN = Timer(1000, 4)             # a replica leaves an undo to each one before it
 
 # -- messages ---------------------------------------------------------------------------------

@@ -48,6 +48,7 @@ encoded state.
 cimport cython
 from cluster.errors import StoreFault
 from cluster.versions.count cimport is_joined
+from cluster.versions.expiry cimport is_mark
 from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport (
     Dot, Input, fold, number_bytes, put_dot, put_number, put_text, put_u64, take_byte, take_count, take_dot,
@@ -322,7 +323,9 @@ def has_fields_ended(Head head, uint64_t now_ms):
 
 cpdef uint64_t fields_end_ms(Head head) except? 0:
     """Return when the last field of a hash expires; 0 for never, or if that is not known. It is put behind a
-    write from a clock that is ahead, so that all items are purged together."""
+    write from a clock that is ahead, so that all items are purged together. A held hash does not end."""
+    if is_mark(head.deadline_ms) and is_timed(head, head.cover):
+        return 0
     cdef bytes summary = summary_of(head)
     cdef uint64_t end_ms = 0, hlc
     if summary is not None and len(summary) >= 16:

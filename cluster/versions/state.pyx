@@ -45,6 +45,7 @@ from cluster.versions.context import EMPTY, BadContext, parse_context, trim
 from cluster.versions.count cimport adds_up, count_after, is_joined
 from cluster.versions.context cimport context_bytes, join, put_context, take_context, with_pair
 from cluster.errors import StoreError
+from cluster.versions.expiry cimport is_mark
 from cluster.versions.head import DamagedHead
 from cluster.versions.head cimport HEAD_VERSION, encode_head, head_digest, lifetime, read_head, same_head
 from cluster.versions.joining import over_text
@@ -598,6 +599,9 @@ cdef bytes record_of(State state, Row* out):
         return first.value
     out.deadline_ms, out.tombstone = 0, True
     for sibling in state.siblings:
+        if is_mark(sibling.deadline_ms):
+            out.deadline_ms, out.tombstone = sibling.deadline_ms, False
+            break
         if not is_delete(sibling.tombstone, sibling.deadline_ms):
             out.tombstone, endless = False, endless or sibling.deadline_ms == 0
             out.deadline_ms = 0 if endless else max(out.deadline_ms, sibling.deadline_ms)

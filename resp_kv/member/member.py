@@ -14,6 +14,7 @@ from typing import TypeVar
 from cluster.node import ClusterNode
 from cluster.placement.document import Document
 from resp_kv.commands.scripts.shelf import shelf_of
+from resp_kv.member.across import OpenTransactions
 from resp_kv.member.adapters import Blocking, Claims, SharedChoices, SharedCode
 from resp_kv.member.caching import Caching
 from resp_kv.member.expiry_votes import ExpiryVotes
@@ -106,6 +107,7 @@ class LocalMember:
         self.retirement = self.register(Retirement(self))
         self.register(LogUse(self))
         self.register(Blocking(self.blocked))
+        self.open_transactions = self.register(OpenTransactions(self.router))
         node.user_sharing = self.register(UserSharing(self))
 
     def register(self, protocol: Registered) -> Registered:

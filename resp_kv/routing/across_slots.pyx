@@ -18,6 +18,7 @@ from cluster.requests.coordinator cimport Coordinator
 from cluster.requests.reads cimport Read, lend
 from cluster.requests.request cimport Request, Sink
 from cluster.storage.store cimport FOUND, PENDING
+from cluster.versions.expiry cimport is_held
 from cluster.versions.head cimport is_head
 from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Unwrapped
@@ -65,6 +66,10 @@ cdef class Part(Sink):
         if not (<Read>request).found:
             return self.consulted(NULL, 0)
         lend(<Read>request, &row)
+        if is_held(&row):                  # only a job can wait for the transaction
+            self.is_plain = False
+            self.whole.router.run(self.whole.job_of(self), (<object>self).end)
+            return 0
         return self.show(&row)
 
     cdef int show(self, const Row* row) except -1:

@@ -31,7 +31,6 @@ from cluster.placement.databases import is_whole, whole_in
 from cluster.placement.keys import slot_of
 from cluster.quorum.levels import BadLevel
 from resp_kv.advice import cross_slot_remedies
-from resp_kv.commands.connections.transactions import WATCH_REFUSED
 from resp_kv.commands.legacy.version_gate import check_command
 from resp_kv.commands.scattering import check_before_scattering
 from resp_kv.commands.scripts.scripts import scripts_of
@@ -39,6 +38,7 @@ from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import BLOCKED
+from resp_kv.routing.across.scheduler import Scheduler
 from resp_kv.routing.across_slots import ScatteredCommand
 from resp_kv.routing.causal_write import CausalWrite
 from resp_kv.routing.durability.counting import Durability
@@ -53,7 +53,7 @@ from resp_kv.routing.pipeline.reply_queue import HERE, LOCAL, STARTED, WAIT
 from resp_kv.routing.redirects import Redirects
 from resp_kv.routing.scan.all_nodes import SCAN_REQUEST, ClusterScans
 from resp_kv.routing.scan.ordered import is_for_leader, scan_at_leader
-from resp_kv.routing.transactions import note_watched
+from resp_kv.routing.transactions import note_watched, start_watch_across
 from resp_kv.routing.watch_renewal import WatchRenewal
 
 log = logging.getLogger(__name__)
@@ -79,6 +79,7 @@ class Router:
         node.traffic.large_commands = LargeCommands(node.traffic, coordinator.env)
         self.services = {SCAN_REQUEST: self.scans.answer,
                          DURABILITY: lambda body, then, _: self.durability.questions.answer(body, then)}
+        self.across = Scheduler(self)    # of the transactions across slots
         coordinator.use_log(PlainWriteLog(self))
 
     def new_pipeline(self, client):
@@ -203,7 +204,7 @@ class Router:
 
     def start_scattered(self, client, job, stored):
         if job.row.route == WATCH:
-            client.watched = WATCH_REFUSED
+            return start_watch_across(self, client, job, stored)
         if job.row.route != SCATTER:
             raise self.cross_slot(client)
         check_before_scattering(client, job.row.name, job.args)
@@ -221,14 +222,15 @@ class Router:
         migration.go_on(pending.resolve)
         return STARTED
 
-    def cross_slot(self, client):
+    def cross_slot(self, client, reason=None):
         """The error, in Redis's words. A client that may not know of slots is also told what to do."""
         whole = self.whole_databases()
         if client.db in whole or self.scans.is_cluster_client(client):
             return CommandError(CROSS_SLOT)
         self.advise("a client was answered CROSSSLOT")
         remedies = cross_slot_remedies(first_selectable(client, whole))
-        return CommandError(f"{CROSS_SLOT}: database {client.db} is spread over the nodes. {remedies}")
+        why = f"database {client.db} is spread over the nodes" + (f", and {reason}" if reason else "")
+        return CommandError(f"{CROSS_SLOT}: {why}. {remedies}")
 
     def whole_databases(self):
         return whole_in([keyspace.database for keyspace in self.node.keyspaces])

@@ -42,6 +42,8 @@ from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of, encoded_reply
 from resp_kv.resp.values import NO_REPLY, Encoded
+from resp_kv.routing.across.admission import check_commands, check_keys, check_size
+from resp_kv.routing.across.division import Divided
 from resp_kv.routing.execute.command_keys import may_go_without_keys
 from resp_kv.routing.execute.job import Job
 from resp_kv.routing.flush import Then, flush_databases, has_valid_options, key_of_database
@@ -99,13 +101,20 @@ class SplitTransaction:
         watched = job.stored[:len(job.watched)]
         keys = watched + [key for step in self.steps if not is_keyless(step) for key in step.stored]
         keys = keys or self.first_whole_database()
-        if len(set(map(unit_of, keys))) > 1:
-            raise router.cross_slot(client)
+        self.spans_slots = len(set(map(unit_of, keys))) > 1
+        if self.spans_slots:
+            check_keys(router, job, keys)
         self.databases = {db for db, keyspace in enumerate(router.node.keyspaces)
                           if any(key[3] == keyspace.database for key in keys)}
         self.stored = keys
         for step in self.steps:
             step.place = self.place_of(step)
+        if self.spans_slots:
+            at_leaders = [step for step in self.steps
+                          if step.place is Place.LEADER or step.row.route == Route.SCRIPT]
+            check_commands(router, client, [(step.row, step.args) for step in at_leaders],
+                           [step.stored for step in at_leaders])
+            check_size(Divided(job, named))
         self.generator = self.run()
 
     # -- where each command runs --------------------------------------------------------------
@@ -205,7 +214,7 @@ class SplitTransaction:
             if client.tracked and (ahead or not was_tracked):
                 yield from self.track_reads(job, steps)
             self.postpone_monitoring(job, steps)
-            reply, error = yield from self.wait(partial(self.router.run, job))
+            reply, error = yield from self.wait(partial(self.start_job, job))
             if reply is None or not reply.startswith(b"*") or reply.startswith(b"*-1"):
                 return self.abort(reply, error)
             elements = elements_of(reply)
@@ -216,6 +225,12 @@ class SplitTransaction:
         if client.closed or not concerns_others(client.node, self.job.queued):
             return replies
         return (yield from confirm_transaction(client, self.job.queued, replies))
+
+    def start_job(self, job: Any, then: Then) -> None:
+        if self.spans_slots:
+            self.router.across.submit(job, Divided(job, job.named(self.router.node.keyspaces)[2]), then)
+        else:
+            self.router.run(job, then)
 
     def track_reads(self, job: Any, steps: list[Step]) -> Generator[int, None, None]:
         """The commands that have run ahead of the Job may have turned on tracking or caching."""

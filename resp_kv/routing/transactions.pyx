@@ -1,6 +1,7 @@
 """EXEC and WATCH on a cluster. A transaction with keys is one Job, which the leader of those keys runs.
 
-One that also has commands for other places, such as the client's node, is split (split_transaction.py).
+One that also has commands for other places, such as the client's node, is split (split_transaction.py). One
+with keys of several slots takes several steps at each of their leaders (across/).
 """
 
 from functools import partial
@@ -20,6 +21,10 @@ from resp_kv.commands.permission import check_again
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import encoded_reply
 from resp_kv.resp.values import OK
+from resp_kv.routing.across.admission import check_commands, check_keys, check_size
+from resp_kv.routing.across.division import Divided
+from resp_kv.routing.across.reading import watch
+from resp_kv.routing.across.rounds import Driver
 from resp_kv.routing.execute.command_keys import KEY_TOO_LONG, may_go_without_keys
 from resp_kv.routing.execute.watching import seen_in
 from resp_kv.routing.pipeline.failures import count_in_transaction
@@ -46,7 +51,7 @@ cdef object start_transaction(router, client):
         if is_split:
             return start_split(router, client, job, named)
         if job.stored and not are_together(job.stored):
-            raise router.cross_slot(client)
+            return start_across(router, client, job, named, db)
         check_map(pipeline, job.stored, True)
     except CommandError:
         end(client)
@@ -66,6 +71,41 @@ cdef object start_transaction(router, client):
     client.select(db)
     resolve = partial(count_outcome, job, (<object>pending).resolve)
     router.run(job, resolve if db == job.db else partial(undo_select, job, resolve))
+    return STARTED
+
+
+cdef object start_across(router, client, Job job, list named, int db):
+    """Start a transaction with keys of several slots, after which `db` is selected. Raises CommandError."""
+    cdef Pipeline pipeline = client.pipeline
+    check_keys(router, job, job.stored)
+    check_commands(router, client, job.queued, named)
+    check_map(pipeline, job.stored, True)
+    divided = Divided(job, named)
+    check_size(divided)
+    if client.transaction.writes:
+        note_writes(pipeline, job.stored, job.levels.write)
+    pending = (pipeline.reserve_exclusive(silent(client)) if db != client.db
+               else pipeline.reserve(job.stored, silent(client)))
+    if pending is None:
+        return WAIT
+    end(client)
+    client.select(db)
+    resolve = partial(count_outcome, job, (<object>pending).resolve)
+    router.across.submit(job, divided, resolve if db == job.db else partial(undo_select, job, resolve))
+    return STARTED
+
+
+def start_watch_across(router, client, Job job, list stored):
+    """Start a WATCH with keys of several slots. Raises CommandError."""
+    try:
+        check_keys(router, job, stored)
+    except CommandError:
+        client.watched = WATCH_REFUSED
+        raise
+    pending = client.pipeline.reserve_exclusive(silent(client))
+    if pending is None:
+        return WAIT
+    Driver(watch(router, job, stored, partial(note_watched, job, pending.resolve))).go_on()
     return STARTED
 
 

@@ -35,3 +35,4 @@ cdef class BatchJob(Job):
 
 
 cdef BatchJob make_batch_job(bytes text, bytes key, int db, int resp, home, Levels levels)
+cdef int run_words(CommandContext context, Command row, Arg* words, Py_ssize_t count) except -1

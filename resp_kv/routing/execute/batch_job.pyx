@@ -143,31 +143,7 @@ cdef class BatchJob(Job):
         return end
 
     cdef int run_command(self, CommandContext context, const Line* line) except -1:
-        """Write the reply of one command, or its error. Raises NeedsDisk."""
-        cdef Command row = <Command>line.row
-        cdef Py_ssize_t before = context.reply.size
-        try:
-            if row.body == NULL or context.traffic.observed > (
-                    0 if row.is_write or row.route == SCRIPT else <int>WRITES_OBSERVED):
-                reply = context.run(row, self.arguments(line))
-                reply = OK if reply is NO_REPLY else reply
-                if type(reply) is LateContext:     # the batch has lost its log on the way, which is rare
-                    reply = reply.context
-                context.reply.encode(
-                    reply if row.is_write or is_short(reply) else check_reply(context, row, reply))
-                return 0
-            context.argv, context.argc = self.words + line.first_word, line.argc
-            if row.route == SCRIPT:
-                context.begin_script()
-            if row.body(context) == MUST_WAIT:
-                raise NeedsDisk
-            if not row.is_write and row.route != SCRIPT:
-                check_written(context, before)
-        except (CommandError, StoreError) as error:
-            context.instant.note_error(error)
-            context.reply.truncate(before)
-            context.reply.error(error.text)
-        return 0
+        return run_words(context, <Command>line.row, self.words + line.first_word, line.argc)
 
     cdef void prefetch(self, CommandContext context, Py_ssize_t first) noexcept:
         """Have the records of the next commands' first keys come into the processor's cache together."""
@@ -356,6 +332,34 @@ cdef class BatchJob(Job):
             is_script = line.row != NULL and (<Command>line.row).route == SCRIPT
             write_command(out, scripts().spelled_out(args) if is_script else args)
         return 0
+
+
+cdef int run_words(CommandContext context, Command row, Arg* words, Py_ssize_t count) except -1:
+    """Write the reply of one command, or its error. Raises NeedsDisk."""
+    cdef const Arg* word
+    cdef Py_ssize_t before = context.reply.size
+    try:
+        if row.body == NULL or context.traffic.observed > (
+                0 if row.is_write or row.route == SCRIPT else <int>WRITES_OBSERVED):
+            reply = context.run(row, [word.text[:word.size] for word in words[:count]])
+            reply = OK if reply is NO_REPLY else reply
+            if type(reply) is LateContext:     # the batch has lost its log on the way, which is rare
+                reply = reply.context
+            context.reply.encode(
+                reply if row.is_write or is_short(reply) else check_reply(context, row, reply))
+            return 0
+        context.argv, context.argc = words, count
+        if row.route == SCRIPT:
+            context.begin_script()
+        if row.body(context) == MUST_WAIT:
+            raise NeedsDisk
+        if not row.is_write and row.route != SCRIPT:
+            check_written(context, before)
+    except (CommandError, StoreError) as error:
+        context.instant.note_error(error)
+        context.reply.truncate(before)
+        context.reply.error(error.text)
+    return 0
 
 
 cdef inline int end_command(BatchJob job, CommandContext context, const Line* line) except -1:

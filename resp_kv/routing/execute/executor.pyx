@@ -29,6 +29,7 @@ from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
 from cluster.quorum.failure import Cause, Failure, refusal
 from resp_kv.errors import CommandError
+from resp_kv.routing.across.step_job import STEP_REQUEST, StepJob, decoded_step
 from resp_kv.routing.blocking.arguments import pops
 from resp_kv.routing.blocking.at_leader.jobs import WAIT_REQUEST, WaitJob
 from resp_kv.routing.blocking.pop_job import POP_REQUEST, PopJob
@@ -49,7 +50,9 @@ cdef int execute_incoming(router, IncomingCommand command) except -1:
         if command.body[0] != c"*" and (service := router.services.get(command.body[:1])) is not None:
             service(command.body, (<object>command).answer, (<object>command).is_wanted)
             return 0
-        if <unsigned char>command.key[DATABASE_AT] == RECEIPTS:
+        if command.body.startswith(STEP_REQUEST):
+            job = decoded_step(router, command)
+        elif <unsigned char>command.key[DATABASE_AT] == RECEIPTS:
             job = ReceiptQuery.decoded(command)
         elif command.body.startswith(WAIT_REQUEST):
             job = WaitJob.decoded(router, command)
@@ -88,6 +91,8 @@ cdef int execute_incoming(router, IncomingCommand command) except -1:
 
 
 cdef int check_job_keys(Job job, bytes key) except -1:
+    if type(job) is StepJob:               # it has checked the keys of each of its partitions
+        return check_keys(job.stored[:1], key)
     if not job.is_batch or unit_of(key) >= SLOTS:
         return check_keys(job.stored, key)
     for stored in job.stored:

@@ -54,6 +54,7 @@ from resp_kv.resp.held import HeldBytes
 from resp_kv.resp.values import Encoded
 from resp_kv.routing.execute.job import NOBODY
 from resp_kv.routing.execute.recovery import ReceiptQuery, Recovery
+from resp_kv.routing.held_reads import shows_only_values
 
 JOB_BYTES_MAX = 256 << 20          # between nodes, whose frames have an end
 JOB_TOO_LONG = refusal(
@@ -344,7 +345,7 @@ cdef class RoutedJob(Task):
         """Run the job with these keys locked, and through the log of `leader` unless that is None."""
         cdef Job job = self.job
         cdef Levels levels = job.levels
-        cdef bint spans = job.is_batch and spans_partitions(self.coordinator.roster, locked)
+        cdef bint spans = (job.is_batch or job.of_many) and spans_partitions(self.coordinator.roster, locked)
         self.check_new_attempt()
         if locked and is_left_to_others(self.coordinator, job, locked):
             return self.leave(DISK_FAILED)
@@ -441,6 +442,11 @@ cdef class RoutedJob(Task):
 
     def named_keys(self):
         return self.job.named_keys(self.node) + self.job.own_receipts(self.coordinator.roster)
+
+    def may_pass_marks(self, bytes key):
+        """A read below a majority of all replicas may be outdated anyway, and must not depend on others."""
+        cdef Roster roster = self.coordinator.roster
+        return not roster.has_one_log(roster.plan_of(key), self.job.level()) and shows_only_values(self.job)
 
     def belongs_in_log(self):
         return not self.is_plain() and self.route_to(self.coordinator.roster.me).path == LOG

@@ -71,6 +71,7 @@ class PlainWriteJob(Job):
 
     def run_for(self, context: Any, view: Any) -> Any:
         key, write = self.stored[0], self.write
+        view.passes_marks = True           # as it would have without the log
         if was_seen(view, key, write.hlc, write.actor) or rests_on_later_write(view, key, write.yields_above):
             return OK
         if write.flags & Flag.IN_DOUBT and may_be_forgotten(view, write.hlc):

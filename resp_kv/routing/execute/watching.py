@@ -12,11 +12,17 @@ fields, since the copy expires alike.
 
 from typing import Any, NamedTuple, cast
 
-from cluster.placement.cluster_version import COPIED_DOTS, WATCH_OF_MISSING_KEYS
+from cluster.atomic.marking import first_name_of
+from cluster.placement.cluster_version import (
+    COPIED_DOTS,
+    TRANSACTIONS_ACROSS_SLOTS,
+    WATCH_OF_MISSING_KEYS,
+)
+from cluster.placement.databases import is_whole
 from cluster.placement.keys import stored_key
 from cluster.versions.hlc import first_timestamp
 from cluster.versions.state import winner
-from resp_kv.node.watches import Dot, Missing, Place, is_unchanged, look_at, written_dot
+from resp_kv.node.watches import CHANGED, Dot, Missing, Place, is_unchanged, look_at, written_dot
 from resp_kv.resp.encoding import elements_of
 
 CLOCK_ERROR_MS = 500               # less than repair allows for, so the line stays below a new watch
@@ -73,8 +79,29 @@ def holds(context: Any, place: Place, seen: Seen) -> bool:
     if isinstance(seen, Missing) and may_be_purged(
             node.router.coordinator, stored_key(keyspace.database, key), dot, seen.since_hlc):
         return False
-    return is_unchanged(keyspace, key, seen) or bool(
-        node.absent_keys.are_equivalent(place, seen.dot if isinstance(seen, Missing) else seen, dot))
+    if is_unchanged(keyspace, key, seen):
+        return True
+    if not is_whole(keyspace.database):
+        return node.cluster_version >= TRANSACTIONS_ACROSS_SLOTS and was_only_held(node, keyspace, key, seen)
+    return bool(node.absent_keys.are_equivalent(place, seen.dot if isinstance(seen, Missing) else seen, dot))
+
+
+def was_only_held(node: Any, keyspace: Any, key: bytes, seen: Dot | Missing | None) -> bool:
+    """Return whether a key has another dot only because transactions across slots have marked it. Raises
+    NeedsDisk."""
+    stored, written = stored_key(keyspace.database, key), written_dot(keyspace, key)
+    if seen is None or written is None or keyspace.exists(key) == isinstance(seen, Missing):
+        return False
+    if isinstance(seen, Missing):          # a placeholder may stand where a tombstone was purged
+        coordinator = node.router.coordinator
+        verified_hlc = coordinator.repairer.marks.verified(coordinator.roster.plan_for(stored).partition)
+        return verified_hlc <= seen.since_hlc and (
+            first_name_of(keyspace.view, stored, written) <= (seen.dot or CHANGED)[:3])
+    if keyspace.type(key) == "string":     # a mark changes only its annotation
+        return seen[:2] == written[:2] and (
+            first_name_of(keyspace.view, stored, written) <= seen[:3] <= written)
+    has_same_fields: bool = seen[2] == keyspace.dot(key)[2]
+    return has_same_fields and first_name_of(keyspace.view, stored, written)[:2] <= seen[:2] <= written[:2]
 
 
 def may_be_purged(coordinator: Any, stored: bytes, dot: Dot | None, since_hlc: int) -> bool:

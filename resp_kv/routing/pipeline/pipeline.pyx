@@ -31,6 +31,7 @@ from cluster.requests.write cimport AT_DELEGATE, IN_LOG, Write
 from cluster.storage.limits cimport check_pair
 from cluster.storage.shared cimport Shared
 from cluster.storage.store cimport FOUND, PENDING
+from cluster.versions.expiry cimport is_mark
 from cluster.versions.head cimport is_head
 from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Unwrapped
@@ -55,6 +56,7 @@ from resp_kv.commands.reply_limit import ReplyTooLarge
 from resp_kv.node.slowlog import FormerClient
 from resp_kv.resp.held import HeldBytes
 from resp_kv.routing.access cimport READS_KEYS, READS_VERSIONS
+from resp_kv.routing.held_reads import read_as_job
 from resp_kv.routing.pipeline.faults import error_line
 from resp_kv.routing.written_context import LastStamp
 
@@ -86,6 +88,8 @@ cdef class PendingReply(Reply):
             return 0
         if request.result != SUCCESS:
             self.error = request.text
+        elif (self.form == AS_VALUE or self.form == AS_VERSIONS) and is_mark((<Read?>request).deadline_ms):
+            return self.wait_for_key(request)
         elif self.form == AS_VALUE:
             self.take_winner(<Read?>request)
         elif self.form == AS_VERSIONS:
@@ -98,6 +102,18 @@ cdef class PendingReply(Reply):
                 self.take_context(write.hlc, write.actor)
             return 0
         return self.settle()
+
+    def wait_for_key(self, Read request):
+        """A transaction across slots holds the key of a plain read."""
+        cdef Pipeline pipeline = self.pipeline
+        if pipeline.closed:
+            return self.settle()
+        name, self.form = b"get" if self.form == AS_VALUE else b"kv.get", AS_BYTES
+        levels = Levels(request.level, request.level, request.timeout_ms, pipeline.write_timeout_ms,
+                        request.flags)
+        read_as_job(pipeline.owner.node.router, name, request.key, 3 if pipeline.replies.out.resp3 else 2,
+                    levels, (<object>self).resolve)
+        return 0
 
     cdef int take_versions(self, Read request) except -1:
         """What KV.GET shows of the record that was read."""

@@ -1,0 +1,3 @@
+from typing import Any
+
+def first_name_of(view: Any, key: bytes, version: tuple[int, int, int]) -> tuple[int, int, int]: ...

@@ -1,0 +1,204 @@
+"""Putting the mark of a transaction on a key, and taking it off again (versions/expiry.pxd).
+
+    the key holds                   the mark is
+    a string                        an annotation, as EXPIRE makes one. Any later SET replaces it
+    a collection                    the deadline in its head
+    nothing                         a *placeholder*: a new tombstone with the mark. That is a marker
+                                    (versions/marker.pxd), so it shows nothing and is not purged
+    nothing, but an older sibling   an annotation of the dead version, so that the sibling stays
+
+Either way the key's version gets another name, which WATCH would take for a change. So a key that is released
+unchanged gets an *alias* (storage/hidden_keys.pxd), which says that all its versions in a range are one:
+
+    alias := first version | last version             version := hlc u64 | actor u64 | annotation u64
+
+All functions need a View that `passes_marks`, and may raise NeedsDisk.
+"""
+
+from cluster.atomic.receipts cimport RECEIPT_MS
+from cluster.placement.keys cimport PREFIX_BYTES
+from cluster.storage.hidden_keys cimport ALIAS_ORIGIN, hidden_key
+from cluster.storage.replica cimport slot_of
+from cluster.storage.store cimport FOUND, PENDING
+from cluster.versions.expiry cimport is_mark, lane_in, mark_of
+from cluster.versions.fields cimport Input, text_digest
+from cluster.versions.head cimport Head, is_head, is_timed
+from cluster.versions.hlc cimport LOGICAL_BITS
+from cluster.versions.lone cimport take_lone
+from cluster.versions.row cimport LOG_ACTOR, Row
+from cluster.versions.sibling cimport Sibling, Unwrapped, make_sibling
+from cluster.versions.state cimport State, unwrap, winner
+from cluster.versions.summary cimport is_summarized
+from cluster.versions.version cimport Version, version_from
+from libc.stdint cimport uint8_t
+from libc.string cimport memset
+
+from struct import Struct
+
+from cluster.errors import NeedsDisk
+from cluster.versions.causal import observe_annotations
+from cluster.versions.head import key_deadline_ms, summary_of
+
+ALIAS = Struct("<6Q")
+
+
+cdef int need_all(View view, list keys) except -1:
+    """Ask for all of these stored keys at once."""
+    cdef Row row
+    cdef bint is_missing = False
+    for key in keys:
+        is_missing |= view.find(key, &row) == PENDING
+    if is_missing:
+        raise NeedsDisk
+    return 0
+
+
+cdef int look_at(View view, bytes key, Sight* sight) except -1:
+    """This counts as a read of the value, so a plain SET that the step misses is written anew."""
+    cdef Row row
+    cdef Unwrapped shown
+    cdef bint is_found = find(view, key, &row)
+    memset(sight, 0, sizeof(Sight))
+    view.valued[key] = True
+    if not is_found:
+        return 0
+    sight.lane, sight.is_collection = lane_in(row.deadline_ms), is_head(&row)
+    if sight.is_collection:
+        shown = Unwrapped(NULL, 0, row.hlc, row.actor, row.deadline_ms, 0, row.tombstone)
+    else:
+        unwrap(&row, &shown)
+    sight.version = VersionName(shown.hlc, shown.actor, shown.annotation)
+    sight.is_marked = is_mark(shown.deadline_ms)
+    sight.deadline_ms = 0 if sight.is_marked else shown.deadline_ms
+    sight.is_live = not (shown.tombstone or 0 < sight.deadline_ms <= view.clock.now_ms)
+    sight.changes_ms = sight.deadline_ms if sight.is_live else 0
+    if sight.is_live and not sight.is_marked and sight.is_collection and is_summarized(&row):
+        look_at_fields(view.state(key).head, view.clock.now_ms, sight)
+    return 0
+
+
+cdef int look_at_fields(Head head, uint64_t now_ms, Sight* sight) except -1:
+    cdef uint64_t first_ms = int.from_bytes((summary_of(head) or b"")[:8], "little")
+    sight.deadline_ms = key_deadline_ms(head)
+    if now_ms < first_ms and not 0 < sight.changes_ms < first_ms:
+        sight.changes_ms = first_ms
+    return 0
+
+
+cdef int put_mark(KeyspaceView keyspace, bytes key, const Sight* sight, uint64_t lane) except -1:
+    cdef View view = keyspace.view
+    if sight.lane:
+        view.coordinator.env.halt("a key is marked that another transaction holds")
+    view.valued[key] = True
+    if sight.is_live and sight.is_collection:
+        return retime_collection(keyspace, key, mark_of(lane))
+    if sight.is_live or has_older_value(view, key):
+        return retime_string(view, key, 0, mark_of(lane))
+    return view.overwrite(key, b"", True, mark_of(lane), False)
+
+
+cdef int remove_mark(KeyspaceView keyspace, bytes key, const Sight* sight, uint64_t deadline_ms) except -1:
+    """Give the marked version its own deadline back."""
+    cdef View view = keyspace.view
+    if sight.is_collection:
+        retime_collection(keyspace, key, deadline_ms)
+        return keep_deadline(keyspace, key, deadline_ms)
+    if sight.is_live or not sight.is_marked or has_older_value(view, key):
+        return retime_string(view, key, sight.lane, deadline_ms)
+    return view.overwrite(key, b"", True, 0, False)
+
+
+cdef int keep_deadline(KeyspaceView keyspace, bytes key, uint64_t deadline_ms) except -1:
+    """A collection with this deadline has been written. Commands run at the time of their attempt, but get
+    new stamps, and an item that is stamped after a deadline would outlive it. So move that behind them."""
+    if not 0 < deadline_ms <= keyspace.view.clock.last >> LOGICAL_BITS:
+        return 0
+    cdef Head head = keyspace.view.state(key).head
+    if head is not None and is_timed(head, head.cover) and head.deadline_ms > keyspace.view.clock.now_ms and (
+            not key_deadline_ms(head)):
+        retime_collection(keyspace, key, max(head.deadline_ms, (keyspace.view.stamp() >> LOGICAL_BITS) + 1))
+    return 0
+
+
+cdef int log_replacement(View view, bytes key) except -1:
+    """Put the write that has replaced a mark into the log. It may lie at this node alone, and the next leader
+    must not find the mark again."""
+    cdef State state = view.state(key)
+    cdef Sibling shown = winner(state)
+    cdef int partition = view.coordinator.roster.plan_of(key).partition
+    if shown is not None and not shown.actor & LOG_ACTOR and (
+            shown.hlc >= view.coordinator.replica.verified[partition]):
+        view.written[key] = state
+    return 0
+
+
+cdef inline bint find(View view, bytes key, Row* row) except -1:
+    cdef int answer = view.find(key, row)
+    if answer == PENDING:
+        raise NeedsDisk
+    return answer == FOUND
+
+
+cdef bint has_older_value(View view, bytes key) except -1:
+    cdef Row row
+    cdef Unwrapped sibling
+    cdef Input count, rest
+    if not find(view, key, &row) or not row.actor & 1 or is_head(&row) or (
+            take_lone(&row, &sibling, &count, &rest)):
+        return False
+    return any([one.live(view.clock.now_ms) for one in view.state(key).siblings[1:]])
+
+
+cdef int retime_collection(KeyspaceView keyspace, bytes key, uint64_t expiry) except -1:
+    return keyspace.set_deadline(<char*>key + PREFIX_BYTES, len(key) - PREFIX_BYTES, expiry)
+
+
+cdef int retime_string(View view, bytes key, uint64_t lane, uint64_t expiry) except -1:
+    """Annotate the sibling that has the mark of a lane, or with lane 0 the newest. One that has expired
+    becomes a marker, since it must not live again under a mark."""
+    cdef Row row
+    cdef Version version
+    find(view, key, &row)
+    if not row.actor & 1 and row.annotation <= view.clock.last:
+        version = version_from(key, &row)
+        version.deadline_ms, version.annotation = expiry, view.stamp()
+        return view.write_record(version)
+    cdef State state = view.state(key), retimed = State.__new__(State)
+    cdef list siblings = list(state.siblings)
+    cdef Py_ssize_t at = [lane_in(one.deadline_ms) for one in siblings].index(lane)
+    cdef Sibling old = siblings[at], new
+    cdef bint is_dead = not old.live(view.clock.now_ms)
+    observe_annotations(view.clock, state)
+    new = siblings[at] = make_sibling(old.hlc, old.actor, old.value, is_dead, expiry, view.stamp(),
+                                      b"" if is_dead else old.count)
+    new.is_kept = old.is_kept
+    retimed.seen, retimed.siblings = state.seen, tuple(siblings)
+    view.count_written(len(key) + len(old.value))
+    view.written[key] = retimed
+    return 0
+
+
+# -- aliases ------------------------------------------------------------------------------------
+
+cdef int note_aliases(View view, dict versions) except -1:
+    """`versions` is {stored key: (its version before the mark, and after)}."""
+    need_all(view, [alias_key(key) for key in versions])
+    for key, (first, last) in versions.items():
+        hidden = alias_key(key)
+        view.written[hidden] = Version(
+            hidden, view.stamp_blind(hidden), view.actor, view.clock.now_ms + RECEIPT_MS,
+            value=ALIAS.pack(*first_name_of(view, key, first), *last))
+    return 0
+
+
+cpdef tuple first_name_of(View view, bytes key, tuple version):
+    """Return the first (hlc, actor, annotation) under which a stored key has had its present version."""
+    cdef Row row
+    if not find(view, alias_key(key), &row) or row.value_bytes != ALIAS.size:
+        return version
+    cdef tuple numbers = ALIAS.unpack(row.value[:row.value_bytes])
+    return numbers[:3] if numbers[3:] == version else version
+
+
+cdef inline bytes alias_key(bytes key):
+    return hidden_key(slot_of(key), <uint8_t>key[2], ALIAS_ORIGIN, text_digest(key, len(key)))

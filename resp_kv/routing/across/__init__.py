@@ -1,0 +1,11 @@
+"""MULTI and WATCH over several slots of a spread database, as a layer above the commit logs (decision 0090).
+
+    admission   which transactions may go this way
+    division    their commands by key, and the replies put together again
+    scheduler   which of a node's transactions run now, and together
+    attempt     the protocol at the client's node; `reading` is that of transactions which only read
+    rounds      one step, sent to the leaders of many partitions
+    step_job    the job of a step at a leader; `steps` says what it does there
+    parts       the record that an attempt has in each partition, which is also the form of its messages
+    resolver    ending the attempts whose node has gone
+"""

@@ -1,0 +1,59 @@
+"""Which transactions may have keys of several slots. That never depends on where the keys lie."""
+
+from cluster.atomic.task cimport Levels
+from cluster.bus.roster cimport Roster
+from cluster.bus.wire cimport STRICT
+from cluster.placement.keys cimport DATABASE_AT, WHOLE
+from resp_kv.commands.row cimport MIGRATE, ONE_KEY, SCATTER, TWO_DATABASES, Command
+from resp_kv.routing.admission cimport touches_others
+from resp_kv.routing.execute.job cimport Job
+
+from cluster.placement.cluster_version import TRANSACTIONS_ACROSS_SLOTS
+from cluster.quorum.levels import LOCAL_QUORUM, QUORUM, text_of
+from resp_kv.errors import CommandError
+
+KEYS_MAX = 50_000
+BYTES_MAX = 32 << 20
+TOO_LARGE = (f"EXECABORT Transaction discarded because one across slots has at most {KEYS_MAX} keys and "
+             f"{BYTES_MAX >> 20} MB of commands; nothing was done")
+
+
+def check_keys(router, Job job, list stored):
+    """Raise CommandError unless the client of a job may use these stored keys in one transaction."""
+    cdef Roster roster = router.coordinator.roster
+    cdef bytes key
+    if job.home.on_cluster_port:
+        raise router.cross_slot(job.home)
+    for key in stored:
+        if <unsigned char>key[DATABASE_AT] >= WHOLE:
+            raise router.cross_slot(job.home, "a transaction with keys of a whole database has no others")
+    if router.node.cluster_version < TRANSACTIONS_ACROSS_SLOTS:
+        raise router.cross_slot(job.home, "a transaction may span slots after `resp-kv cluster upgrade`")
+    if not roster.has_one_log(roster.plans[0], job.level()):
+        raise router.cross_slot(
+            job.home, f"a transaction may span slots at write level QUORUM, not at {text_of(job.level())}")
+
+
+def check_commands(router, client, list commands, list named):
+    """Raise CommandError unless each of [(row, args), ...] has one key at most, or divides by key. `named`
+    has the stored keys of each."""
+    cdef Command row
+    cdef Py_ssize_t at
+    for at, (row, args) in enumerate(commands):
+        if row.route != ONE_KEY and row.route != SCATTER and (
+                row.route in (TWO_DATABASES, MIGRATE) or touches_others(row, args)
+                or len(set(named[at])) > 1):
+            raise router.cross_slot(client, f"a transaction with '{row.name}' cannot span slots")
+
+
+def check_size(divided):
+    """Raise CommandError if a Divided transaction is too large."""
+    if len(divided.keys) > KEYS_MAX or divided.size > BYTES_MAX:
+        raise CommandError(TOO_LARGE)
+
+
+def levels_of_steps(Job job):
+    """Return the Levels for the steps of a job that has been admitted. No fallback serves them."""
+    cdef Levels levels = job.levels
+    return Levels(levels.read, QUORUM if levels.write == LOCAL_QUORUM else levels.write,
+                  levels.read_timeout_ms, levels.write_timeout_ms, STRICT)

@@ -1,0 +1,201 @@
+"""One attempt to commit transactions, at the node of their clients. steps.pyx says what each step does.
+
+    HOLDING -> CHECKING -> DECIDING -> COMMITTING -> FINISHED
+       |          |           |  |         |
+       |          |           |  +---------+-------> IN_DOUBT      the resolver ends it
+       +----------+-----------+--------------------> ABORTED
+
+A plain SET may replace a mark at any time. But if all marks are still there after the last HOLD has been
+answered, they were all there at that instant, which is the attempt's place in the order of all commands. A
+home that is held after all other partitions needs no check, since its HOLD is such an instant.
+
+Only this node can ask the home to commit. So until it has, it may abort without asking anybody. Afterwards
+only the home's answer counts.
+"""
+
+import logging
+from collections.abc import Generator
+from enum import Enum
+from typing import Any
+
+from cluster.quorum.failure import Failure
+from cluster.quorum.levels import QUORUM, SERIAL
+from resp_kv.routing.across.parts import Header, Part, State, Step, Verdict
+from resp_kv.routing.across.rounds import Round
+from resp_kv.routing.across.transaction import Group, Steps, Transaction, as_doubt
+
+log = logging.getLogger(__name__)
+
+MAY_COMMIT = "the transaction may still take effect"
+HAS_COMMITTED = "the transaction is committed, and may still take effect in some partitions"
+NO_RECORD = Failure("TIMEOUT a partition has no record of the replies")
+UNCONFIRMED = Failure("TIMEOUT only a majority of the replicas has confirmed a partition")
+
+
+class Phase(Enum):
+    HOLDING = "holding"
+    CHECKING = "checking"
+    DECIDING = "deciding"
+    COMMITTING = "committing"
+    FINISHED = "finished"              # in all partitions, so its lane may go on
+    IN_DOUBT = "in doubt"
+    ABORTED = "aborted"
+
+
+NEXT_PHASES = {
+    Phase.HOLDING: (Phase.CHECKING, Phase.ABORTED),
+    Phase.CHECKING: (Phase.DECIDING, Phase.ABORTED),
+    Phase.DECIDING: (Phase.COMMITTING, Phase.IN_DOUBT, Phase.ABORTED),
+    Phase.COMMITTING: (Phase.FINISHED, Phase.IN_DOUBT),
+}
+
+
+class Attempt(Group):
+    """The partition of `awaited_key`, which others are likely to hold, is held `first`. One in which a key
+    was overwritten is held `last`. Either may be None."""
+
+    def __init__(self, router: Any, transactions: list[Transaction], header: Header, levels: Any,
+                 awaited_key: bytes | None) -> None:
+        super().__init__(router, transactions, header, levels)
+        self.phase = Phase.HOLDING
+        self.last = transactions[0].overwritten
+        self.first = self.choose_first(awaited_key)
+        self.home = self.parts[self.choose_home()]
+        self.others = [part for part in self.parts.values() if part is not self.home]
+        self.held: list[int] = []          # the partitions that have a held part
+        self.unheard: list[int] = []       # those that may have one
+        self.home.partitions = [part.partition for part in self.others]
+        self.joined.use_home(self.home.partition)
+        header.home = self.home.partition
+
+    def choose_first(self, awaited_key: bytes | None) -> int | None:
+        """A partition without a majority comes first, too, so that no key is held in vain."""
+        for partition in () if self.roster.are_all_alive() else self.parts:
+            if not self.router.coordinator.logs.has_majority(self.roster.plans[partition], QUORUM):
+                return None if partition == self.last else partition
+        awaited = None if awaited_key is None else self.roster.plan_for(awaited_key).partition
+        return awaited if awaited in self.parts and awaited != self.last else None
+
+    def choose_home(self) -> int:
+        """The home's keys are released first. One that this node leads saves a round trip."""
+        for partition in (self.last, self.first):
+            if partition is not None:
+                return partition
+        for partition in self.parts:
+            if self.roster.responsive(self.roster.plans[partition], QUORUM) == self.roster.me:
+                return partition
+        return next(iter(self.parts))
+
+    def enter(self, phase: Phase) -> None:
+        if phase not in NEXT_PHASES.get(self.phase, ()):
+            self.router.coordinator.env.halt(f"an attempt goes from {self.phase.value} to {phase.value}")
+        self.phase = phase
+
+    def run(self) -> Steps:
+        if (yield from self.hold_all()) and (yield from self.check()):
+            yield from self.decide()
+
+    # -- before the decision ------------------------------------------------------------------
+
+    def hold_all(self) -> Generator[Round, None, bool]:
+        """Return whether all keys are held. If not, the attempt has ended."""
+        rest = [part for partition, part in self.parts.items() if partition not in (self.first, self.last)]
+        if self.first is not None and not (yield from self.hold([self.parts[self.first]])):
+            return False
+        if rest and not (yield from self.hold(rest)):
+            return False
+        if self.last is not None and not (yield from self.hold([self.home])):
+            return False
+        failure = self.refusal_of_replies()
+        if failure is None and not self.must_wait_for_expiry():
+            return True
+        yield from self.abort()
+        if failure is not None:
+            self.refuse(self.transactions, failure)
+        return False
+
+    def hold(self, parts: list[Part]) -> Generator[Round, None, bool]:
+        is_first = not self.held and len(parts) == 1 and (self.first is not None or not self.others)
+        yield (holds := self.new_round(Step.HOLD_FIRST if is_first else Step.HOLD, parts))
+        if not (holds.failures or holds.objections):
+            self.held += holds.answers
+            self.joined.take_looks(holds.answers)
+            return True
+        self.held += [partition for partition, answer in holds.answers.items()
+                      if answer.verdict in (Verdict.DONE, Verdict.REPEATED)]
+        self.unheard += holds.failures
+        yield from self.abort()
+        self.heed(holds)
+        return False
+
+    def check(self) -> Generator[Round, None, bool]:
+        """Return whether all partitions beside the home still have their marks."""
+        self.enter(Phase.CHECKING)
+        yield (checks := self.new_round(Step.CHECK, self.others))
+        if not (checks.failures or checks.objections):
+            return True
+        self.held = list(checks.answers) + [self.home.partition]
+        self.unheard += checks.failures
+        yield from self.abort()
+        for answer in checks.objections:
+            self.note_overwritten(answer.partition)
+        self.heed(checks)
+        return False
+
+    def note_overwritten(self, partition: int) -> None:
+        for transaction in self.using([partition]):
+            transaction.overwritten = partition
+
+    def abort(self) -> Steps:
+        """Nobody waits for a partition that has just failed."""
+        self.enter(Phase.ABORTED)
+        self.new_round(Step.ABORT, [self.parts[partition] for partition in self.unheard]).start(lambda: None)
+        yield self.new_round(Step.ABORT, [self.parts[partition] for partition in self.held])
+
+    # -- from the decision on -----------------------------------------------------------------
+
+    def decide(self) -> Steps:
+        self.enter(Phase.DECIDING)
+        if len(self.held) != len(self.parts):
+            self.router.coordinator.env.halt("an attempt is decided before all its partitions are held")
+        self.joined.use_time(self.joined.time_ms if self.has_one_time() else 0)
+        needs_check = self.last is None and self.others
+        yield (decision := self.new_round(Step.DECIDE if needs_check else Step.COMMIT, [self.home]))
+        answer = decision.answers.get(self.home.partition)
+        if answer is not None and answer.state == State.COMMITTED:
+            yield from self.commit(decision)
+        elif answer is not None and answer.state == State.ABORTED:
+            self.held.remove(self.home.partition)
+            yield from self.abort()
+            if answer.verdict == Verdict.DONE:
+                self.note_overwritten(self.home.partition)
+        else:
+            self.enter(Phase.IN_DOUBT)
+            failure = as_doubt(decision.failures.get(self.home.partition, NO_RECORD), MAY_COMMIT)
+            for transaction in self.transactions:
+                transaction.answer(None, failure)
+
+    def commit(self, decision: Round) -> Steps:
+        self.enter(Phase.COMMITTING)
+        yield (commits := self.new_round(Step.COMMIT, self.others))
+        failures = {**commits.failures, **self.take_replies(decision), **self.take_replies(commits)}
+        self.enter(Phase.IN_DOUBT if failures else Phase.FINISHED)
+        unfinished = set(self.transactions if self.home.partition in failures else self.using(failures))
+        for transaction, reply in zip(self.transactions, self.joined.replies(), strict=True):
+            if transaction in unfinished:
+                transaction.answer(None, as_doubt(next(iter(failures.values())), HAS_COMMITTED))
+            else:
+                transaction.answer(reply, None)
+
+    def take_replies(self, commits: Round) -> dict[int, Failure]:
+        """Return the partitions whose clients cannot be answered. A step that comes again writes nothing, and
+        so meets no level above a majority."""
+        failures = dict.fromkeys(self.joined.take_replies(commits.answers), NO_RECORD)
+        for answer in commits.objections:
+            majority = self.roster.plans[answer.partition].count // 2 + 1
+            if answer.state != State.COMMITTED:
+                log.error("partition %d has lost its part of a committed transaction", answer.partition)
+                failures[answer.partition] = NO_RECORD
+            elif self.levels.write not in (QUORUM, SERIAL, majority):
+                failures[answer.partition] = UNCONFIRMED
+        return failures

@@ -1,0 +1,62 @@
+"""Running the commands of one key of an attempt at its leader, with the bodies that all jobs use."""
+
+from cluster.atomic.marking cimport Sight, keep_deadline, look_at
+from resp_kv.commands.index cimport CommandIndex
+from resp_kv.commands.row cimport KEYLESS, SCRIPT, Command
+from resp_kv.resp.parser cimport COMPLETE, Arg, Parser
+from resp_kv.routing.execute.batch_job cimport run_words
+from resp_kv.routing.execute.command_keys cimport known_row
+
+from cluster.errors import StoreError
+from cluster.quorum.failure import refusal
+from resp_kv.commands import load
+
+DAMAGED = refusal("ERR internal error: a transaction has a command that is not run for another node")
+
+cdef Parser parser = Parser(1 << 30)
+cdef CommandIndex index = CommandIndex(load())
+
+
+cdef KeyspaceView keyspace_of(CommandContext context, Share share):
+    """Select the database of a key."""
+    if context.db != share.db:
+        context.select(share.db)
+    return <KeyspaceView?>context.keyspace
+
+
+cdef bytes run_commands(CommandContext context, Share share, bint is_late):
+    """Return their replies. They are `late` if the clock has been put back to the time of their attempt.
+    Raises NeedsDisk and StoreError."""
+    cdef KeyspaceView keyspace = keyspace_of(context, share)
+    cdef const char* at = share.commands
+    cdef const char* end = at + len(share.commands)
+    cdef Py_ssize_t start = context.reply.size
+    cdef Command row
+    cdef Sight sight
+    try:
+        while at < end:
+            row = next_command(at, end - at)
+            at += parser.used
+            if is_late and row.is_write:
+                look_at(keyspace.view, share.key, &sight)
+            run_words(context, row, parser.argv, parser.argc)
+            if is_late and row.is_write and sight.is_live and sight.is_collection:
+                keep_deadline(keyspace, share.key, sight.deadline_ms)
+    finally:
+        parser.restart()
+        parser.release()
+    return context.reply.start[start:context.reply.size] if share.commands else b""
+
+
+cdef Command next_command(const char* text, Py_ssize_t size):
+    """Return the row of the command whose words the parser has now. See executor.pyx for the rules."""
+    cdef const Arg* word
+    if text[0] != c"*" or parser.parse(text, size) != COMPLETE or not parser.argc:
+        raise StoreError(DAMAGED)
+    cdef Command row = index.find(parser.argv[0].text, parser.argv[0].size)
+    if row is None or row.is_container:
+        row = known_row([word.text[:word.size] for word in parser.argv[:parser.argc]])
+    if row.handler is None or not row.arity_fits(parser.argc) or row.route == SCRIPT or not (
+            row.first_key or row.movable_keys or row.traits & KEYLESS):
+        raise StoreError(DAMAGED)
+    return row

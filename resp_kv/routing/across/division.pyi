@@ -1,0 +1,23 @@
+from typing import Any
+
+from resp_kv.routing.across.parts import Part
+
+class Divided:
+    keys: dict[bytes, None]
+    size: int
+    has_effects: bool
+    may_fail_in_part: bool
+    def __init__(self, job: Any, named: list[list[bytes]]) -> None: ...
+
+class Joined:
+    parts: dict[int, Part]
+    time_ms: int
+    changes_ms: int
+    reply_bytes: int
+    partial_error: bytes | None
+    def __init__(self, roster: Any, transactions: list[Divided]) -> None: ...
+    def use_home(self, home: int) -> None: ...
+    def use_time(self, time_ms: int) -> None: ...
+    def take_looks(self, answers: dict[int, Part]) -> None: ...
+    def take_replies(self, answers: dict[int, Part]) -> list[int]: ...
+    def replies(self) -> list[bytes]: ...

@@ -1,0 +1,222 @@
+"""The commands of transactions by key, and their replies put together again.
+
+Each command becomes one *piece* for each of its keys, so `MSET a 1 b 2` is `MSET a 1` and `MSET b 2`. No
+piece sees another key, so only the order within each key matters. Several transactions in a row are a
+transaction, too, and that is how a node joins them.
+"""
+
+cimport cython
+from cluster.bus.roster cimport Roster
+from cluster.placement.keys cimport stored_key
+from libc.stdint cimport uint64_t
+from resp_kv.commands.row cimport SCATTER, Command
+from resp_kv.resp.encoding cimport behind_reply, encoded_reply, write_command
+from resp_kv.resp.writer cimport ReplyBuffer
+from resp_kv.routing.across.parts cimport Part, Share, new_part, new_share
+from resp_kv.routing.execute.job cimport Job, database_after, may_have_effects
+
+from cluster.errors import StoreError
+from resp_kv.commands.scattering import check_before_scattering
+from resp_kv.errors import CommandError
+from resp_kv.routing.across_slots import GETTING, SETTING
+from resp_kv.routing.execute.watching import dot_words
+
+cdef bytes ONE_ELEMENT = b"*1\r\n"
+
+
+@cython.final
+@cython.no_gc
+@cython.freelist(512)
+cdef class Piece:
+    cdef bytes key                         # stored, or b""
+    cdef bytes text
+    cdef int db
+    cdef bint has_effects
+
+
+@cython.final
+cdef class Divided:
+    """The transaction of a Job. `named` has the stored keys of each of its commands."""
+
+    cdef list pieces
+    cdef list forms                        # for each command: None, (row, its pieces), or its ready reply
+    cdef list watches                      # (stored key, database, words)
+    cdef readonly dict keys                # all stored keys
+    cdef readonly Py_ssize_t size          # of its commands
+    cdef readonly bint has_effects
+    cdef readonly bint may_fail_in_part    # one piece of a command may fail while another one writes
+
+    def __init__(self, Job job, list named):
+        cdef ReplyBuffer out = ReplyBuffer.__new__(ReplyBuffer)
+        cdef int db = job.db
+        cdef Command row
+        cdef list args, own
+        cdef Py_ssize_t at
+        keyspaces = job.home.node.keyspaces
+        self.pieces, self.forms, self.keys = [], [], dict.fromkeys(job.stored)
+        self.watches = [(stored_key(keyspaces[index].database, key), index, b" ".join(dot_words(seen)))
+                        for (index, key), seen in job.watched.items()]
+        for at, (row, args) in enumerate(job.queued):
+            db, own = database_after(row, args, db, keyspaces), named[at]
+            if row.route == SCATTER and len(own) > 1:
+                self.forms.append(self.scatter(out, job.home, row, args, own, db))
+            else:
+                self.add(out, row, args, own[0] if own else b"", db)
+                self.forms.append(None)
+
+    cdef object scatter(self, ReplyBuffer out, client, Command row, list args, list own, int db):
+        """Add the pieces of a command that divides by key, and return its form."""
+        cdef Py_ssize_t at, step = row.key_step
+        try:
+            check_before_scattering(client, row.name, args)
+        except (CommandError, StoreError) as error:
+            self.watches.insert(0, (own[0], db, b""))      # the transaction needs a partition, even so
+            return encoded_reply(CommandError(error.text), False)
+        for at in range(len(own)):
+            words = [args[0], *args[1 + step * at:1 + step * (at + 1)], *args[1 + step * len(own):]]
+            self.add(out, row, words, own[at], db)
+        self.may_fail_in_part |= row.name == "json.mset"
+        return row, len(own)
+
+    cdef int add(self, ReplyBuffer out, Command row, list words, bytes key, int db) except -1:
+        cdef Piece piece = Piece.__new__(Piece)
+        out.truncate(0)
+        write_command(out, words)
+        piece.key, piece.db, piece.text = key, db, out.start[:out.size]
+        piece.has_effects = may_have_effects(row)
+        self.has_effects |= piece.has_effects
+        self.size += out.size
+        self.pieces.append(piece)
+        return 0
+
+
+@cython.final
+cdef class Joined:
+    """Divided transactions as one. `parts` is {partition: the request of its steps}."""
+
+    cdef list transactions
+    cdef dict shares                       # by stored key
+    cdef readonly dict parts
+    cdef readonly uint64_t time_ms         # the latest at which a partition has looked at its keys
+    cdef readonly uint64_t changes_ms      # when the first of those keys expires, or 0
+    cdef readonly Py_ssize_t reply_bytes
+    cdef dict positions                    # stored key -> how much of its replies has been handed out
+    cdef readonly bytes partial_error      # of a write that has failed for some of its keys; see `replies`
+
+    def __init__(self, Roster roster, list transactions):
+        cdef dict later = {}               # the texts of keys that have several
+        cdef Divided transaction
+        cdef Piece piece
+        cdef Share share
+        self.transactions, self.shares, self.parts = transactions, {}, {}
+        for transaction in transactions:
+            for key, db, words in transaction.watches:
+                self.share_of(roster, key, db).watch = words
+            for piece in transaction.pieces:
+                share = self.share_of(roster, piece.key, piece.db)
+                share.has_effects |= piece.has_effects
+                if share.commands:
+                    later.setdefault(share, [share.commands]).append(piece.text)
+                else:
+                    share.commands = piece.text
+        for share, texts in later.items():
+            share.commands = b"".join(texts)
+
+    cdef Share share_of(self, Roster roster, bytes key, int db):
+        cdef Share share = self.shares.get(key)
+        cdef Part part
+        if share is not None:
+            return share
+        share = self.shares[key] = new_share(key, db)
+        if key:
+            partition = roster.plan_of(key).partition
+            if (part := self.parts.get(partition)) is None:
+                part = self.parts[partition] = new_part(partition, [])
+            part.shares.append(share)
+        return share
+
+    def use_home(self, int home):
+        """Give a partition the commands without a key."""
+        if b"" in self.shares:
+            (<Part>self.parts[home]).shares.append(self.shares[b""])
+
+    def use_time(self, uint64_t time_ms):
+        for part in self.parts.values():
+            (<Part>part).time_ms = time_ms
+
+    def take_looks(self, dict answers):
+        """Keep what HOLD or READ has found in some partitions."""
+        cdef Part answer, part
+        cdef Share share
+        cdef Py_ssize_t at
+        for answer in answers.values():
+            part = self.parts[answer.partition]
+            part.since_hlc = answer.since_hlc
+            self.time_ms = max(self.time_ms, answer.time_ms)
+            if answer.changes_ms and not 0 < self.changes_ms < answer.changes_ms:
+                self.changes_ms = answer.changes_ms
+            for at, share in enumerate(part.shares):
+                share.version = (<Share>answer.shares[at]).version
+                share.replies = (<Share>answer.shares[at]).replies
+                self.reply_bytes += len(share.replies)
+
+    def take_replies(self, dict answers):
+        """Keep the replies of committed parts in place of the trial's. Return the partitions without."""
+        cdef list lacking = []
+        cdef Part answer, part
+        cdef Share share
+        cdef Py_ssize_t at
+        for answer in answers.values():
+            part = self.parts[answer.partition]
+            if len(answer.shares) != len(part.shares):
+                lacking.append(answer.partition)
+                continue
+            for at, share in enumerate(part.shares):
+                share.replies = (<Share>answer.shares[at]).replies or share.replies
+        return lacking
+
+    def replies(self):
+        """Return the reply of each transaction's EXEC, and note the `partial_error`, if any."""
+        self.positions = {}
+        return [self.reply_of(transaction) for transaction in self.transactions]
+
+    cdef bytes reply_of(self, Divided transaction):
+        cdef list replies = [self.next_reply(piece) for piece in transaction.pieces]
+        cdef list elements = [b"*%d\r\n" % len(transaction.forms)]
+        cdef Py_ssize_t at = 0, count
+        for form in transaction.forms:
+            if form is None:
+                elements.append(replies[at])
+                at += 1
+            elif type(form) is bytes:
+                elements.append(form)
+            else:
+                row, count = form
+                elements.append(self.gathered(row, replies[at:at + count]))
+                at += count
+        return b"".join(elements)
+
+    cdef bytes next_reply(self, Piece piece):
+        cdef bytes replies = (<Share>self.shares[piece.key]).replies
+        if not replies or (<Share>self.shares[piece.key]).commands is piece.text:
+            return replies
+        cdef const char* start = <const char*>replies + <Py_ssize_t>self.positions.get(piece.key, 0)
+        cdef const char* end = behind_reply(start, <const char*>replies + len(replies))
+        if end == NULL:
+            raise ValueError("a leader has answered other commands")
+        self.positions[piece.key] = end - <const char*>replies
+        return start[:end - start]
+
+    cdef bytes gathered(self, Command row, list replies):
+        """Return the reply of a command that was divided by key."""
+        cdef bytes reply
+        cdef list errors = [reply for reply in replies if reply.startswith(b"-")]
+        if errors:
+            if row.is_write and len(errors) < len(replies):
+                self.partial_error = errors[0]
+            return errors[0]
+        if row.name in SETTING:
+            return replies[0]
+        if row.name in GETTING:
+            return b"*%d\r\n" % len(replies) + b"".join([reply[len(ONE_ELEMENT):] for reply in replies])
+        return b":%d\r\n" % sum([int(reply[1:-2]) for reply in replies])

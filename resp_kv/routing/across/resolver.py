@@ -1,0 +1,183 @@
+"""Ends the attempts that their nodes have left behind.
+
+Each replica knows its open parts (cluster/storage/changed_keys.pyx), and a leader knows which marks are
+waited for. When either lasts longer than usual:
+
+    1. INSPECT the part at its leader, since this replica may be behind
+    2. ask the attempt's node whether that still runs, and leave it alone if so
+    3. ABORT at the home, which answers with the outcome that it has
+    4. COMMIT or ABORT everywhere, and CLOSE a committed home once all have answered
+
+No time-out decides anything but when to ask the home. Several nodes may do all this at once.
+
+    question := "&" | lane u64 | number u64                                              (little-endian)
+"""
+
+from collections.abc import Callable
+from struct import Struct
+from typing import Any
+
+from cluster.atomic.task import Levels
+from cluster.bus.wire import STRICT, BadFrame
+from cluster.placement.keys import DATABASE_AT, stored_key
+from cluster.quorum.levels import QUORUM
+from cluster.timing import timers
+from resp_kv.routing.across.parts import (
+    Header,
+    Part,
+    Share,
+    State,
+    Step,
+    Verdict,
+    lane_of,
+    new_part,
+)
+from resp_kv.routing.across.rounds import Driver, Round
+from resp_kv.routing.across.scheduler import Scheduler
+from resp_kv.routing.across.transaction import Steps
+from resp_kv.routing.execute.forwarding import ReplySink
+
+ATTEMPT_REQUEST = b"&"
+QUESTION = Struct("<cQQ")
+YES, NO = b":1\r\n", b":0\r\n"
+ANY_KEY = stored_key(0, b"")           # every `X` frame has one
+INSPECTIONS_MAX = 64                   # that one tick begins
+
+
+class Resolver:
+    def __init__(self, router: Any, scheduler: Scheduler) -> None:
+        self.router = router
+        self.scheduler = scheduler
+        self.env = router.coordinator.env
+        self.roster = router.coordinator.roster
+        self.open_parts: dict[bytes, tuple[int, int]] = router.coordinator.replica.open_parts
+        self.seen: dict[bytes, tuple[int, int]] = {}       # open part -> its stamp, and since when it waits
+        self.inspected: set[tuple[int, int]] = set()       # lanes and partitions
+        self.resolved: set[tuple[int, int]] = set()        # lanes and numbers
+        router.locks.mark_waits.on_overdue = self.meet_mark
+
+    def answer(self, body: bytes, then: Callable[[bytes, None], object], is_wanted: object) -> None:
+        """Tell another node whether an attempt still runs. Raises BadFrame."""
+        if len(body) != QUESTION.size:
+            raise BadFrame("a damaged question about a transaction")
+        then(YES if self.scheduler.is_running(*QUESTION.unpack(body)[1:]) else NO, None)
+
+    # -- finding parts ------------------------------------------------------------------------
+
+    def tick(self) -> None:
+        now_ms, earlier = self.env.monotonic_ms, self.seen
+        patience_ms = {State.HELD.value: self.env.timers.anywhere(timers.HELD_KEY),
+                       State.COMMITTED.value: self.env.timers.anywhere(timers.OPEN_DECISION)}
+        due: list[bytes] = []
+        self.seen = {}
+        for key, (hlc, state) in self.open_parts.items():
+            seen = earlier.get(key)
+            if seen is None or seen[0] != hlc:
+                seen = hlc, now_ms
+            elif (late_ms := now_ms - seen[1] - patience_ms[state]) >= 0 and (
+                    len(due) < INSPECTIONS_MAX and self.has_turn(key, late_ms)):
+                seen = hlc, now_ms
+                due.append(key)
+            self.seen[key] = seen
+        for key in due:
+            Driver(self.sweep(key)).go_on()
+
+    def has_turn(self, key: bytes, late_ms: int) -> bool:
+        return bool(self.roster.responsive(self.roster.plan_for(key), QUORUM) == self.roster.me
+                    or late_ms >= self.env.timers.anywhere(timers.PART_TURN))
+
+    def sweep(self, key: bytes) -> Steps:
+        noted = self.open_parts.get(key)
+        part = yield from self.inspect(lane_of(key), new_part(self.roster.plan_for(key).partition, []))
+        if part is not None and not is_open(part) and self.open_parts.get(key) == noted:
+            self.open_parts.pop(key, None)
+
+    def meet_mark(self, key: bytes, lane: int) -> None:
+        """Commands have waited long for the mark of a stored key."""
+        db = [keyspace.database for keyspace in self.router.node.keyspaces].index(key[DATABASE_AT])
+        Driver(self.inspect(lane, new_part(self.roster.plan_for(key).partition, [Share(key, db)]))).go_on()
+
+    # -- ending them --------------------------------------------------------------------------
+
+    def new_round(self, step: Step, header: Header, requests: list[Part]) -> Round:
+        defaults = self.roster.defaults
+        levels = Levels(QUORUM, QUORUM, defaults.read_timeout_ms, defaults.write_timeout_ms, STRICT)
+        return Round(self.router, step, header, requests, levels)
+
+    def inspect(self, lane: int, request: Part) -> Any:
+        """Return the lane's part as its leader has had it, or None, and resolve it if it was open."""
+        if (lane, request.partition) in self.inspected:
+            return None
+        header = Header()
+        header.lane = lane
+        self.inspected.add((lane, request.partition))
+        try:
+            yield (look := self.new_round(Step.INSPECT, header, [request]))
+            part = look.answers.get(request.partition)
+            if part is not None and is_open(part):
+                yield from self.resolve(part)
+        finally:
+            self.inspected.remove((lane, request.partition))
+        return part
+
+    def resolve(self, part: Part) -> Steps:
+        header = part.header
+        if part.state == State.HELD:
+            yield (question := Question(self.router, self.scheduler, header))
+            if question.is_running:
+                return
+        yield (decision := self.new_round(Step.ABORT, header, [new_part(header.home, [])]))
+        home = decision.answers.get(header.home)
+        if home is None or home.verdict == Verdict.UNKNOWN:
+            return
+        if part.partition != header.home:
+            yield self.finish(header, home, [part.partition])
+        if (header.lane, header.number) not in self.resolved:
+            yield from self.finish_all(header, home)
+
+    def finish_all(self, header: Header, home: Part) -> Steps:
+        self.resolved.add((header.lane, header.number))
+        try:
+            yield (finishing := self.finish(header, home, home.partitions))
+            if is_open(home) and not finishing.failures:
+                yield self.new_round(Step.CLOSE, header, [new_part(header.home, [])])
+        finally:
+            self.resolved.remove((header.lane, header.number))
+
+    def finish(self, header: Header, home: Part, partitions: list[int]) -> Round:
+        """A home that its lane has superseded was committed."""
+        requests = [new_part(partition, []) for partition in partitions]
+        for request in requests:
+            request.time_ms = home.time_ms
+        return self.new_round(Step.ABORT if home.state == State.ABORTED else Step.COMMIT, header, requests)
+
+
+class Question:
+    """Whether an attempt `is_running`. It is not if its node does not say so in time."""
+
+    def __init__(self, router: Any, scheduler: Scheduler, header: Header) -> None:
+        self.coordinator = router.coordinator
+        self.header = header
+        self.is_running = scheduler.is_running(header.lane, header.number)
+        self.then: Callable[[], object] | None = None
+
+    def start(self, then: Callable[[], object]) -> None:
+        origin, roster, env = self.header.origin, self.coordinator.roster, self.coordinator.env
+        if origin == roster.me or origin >= len(roster.members) or not roster.is_alive(origin):
+            then()
+            return
+        self.then = then
+        timeout_ms = env.timers.of(timers.ATTEMPT_ANSWER, origin)
+        body = QUESTION.pack(ATTEMPT_REQUEST, self.header.lane, self.header.number)
+        is_sent = self.coordinator.execute(origin, ANY_KEY, body, 1, timeout_ms, 0, ReplySink(self.hear))
+        env.call_later(timeout_ms if is_sent else 0, self.hear)
+
+    def hear(self, reply: bytes | None = None, error: object = None) -> None:
+        then, self.then = self.then, None
+        if then is not None:
+            self.is_running = reply == YES
+            then()
+
+
+def is_open(part: Part) -> bool:
+    return part.state == State.HELD or (part.state == State.COMMITTED and bool(part.partitions))

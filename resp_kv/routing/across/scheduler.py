@@ -1,0 +1,184 @@
+"""Which of a node's transactions across slots run now, and together.
+
+Those that arrive in one turn are joined, so that they share their rounds. One that needs a key of a running
+attempt waits here, and is joined with the others that have waited. So a key that all clients use is held once
+for all of them.
+"""
+
+from dataclasses import dataclass, field
+from typing import Any
+
+from cluster.bus.deadline import new_deadline
+from cluster.quorum.failure import refusal
+from resp_kv.routing.across.admission import levels_of_steps
+from resp_kv.routing.across.attempt import Attempt, Phase
+from resp_kv.routing.across.division import Divided
+from resp_kv.routing.across.parts import LANE_BITS, Header
+from resp_kv.routing.across.reading import Reading
+from resp_kv.routing.across.rounds import BROKEN, Driver
+from resp_kv.routing.across.transaction import Group, Steps, Then, Transaction
+
+JOINED_KEYS_MAX = 2000
+JOINED_BYTES_MAX = 512 << 10
+CONTENDED_KEYS_MAX = 1000
+CONTENDED_USES = 100               # attempts that begin with such a key, before one tries without
+NO_TURN = refusal("TIMEOUT other clients have held or overwritten keys of this transaction all the time")
+
+
+@dataclass(slots=True, eq=False)
+class Party:
+    """Transactions that are about to run together, or do."""
+    transactions: list[Transaction] = field(default_factory=list)
+    keys: dict[bytes, None] = field(default_factory=dict)
+    size: int = 0
+
+    def has_room(self, transaction: Transaction) -> bool:
+        return (len(self.keys) + len(transaction.divided.keys) <= JOINED_KEYS_MAX
+                and self.size + transaction.divided.size <= JOINED_BYTES_MAX
+                and transaction.job.levels.same(self.transactions[0].job.levels))
+
+    def add(self, transaction: Transaction) -> None:
+        self.transactions.append(transaction)
+        self.keys.update(transaction.divided.keys)
+        self.size += transaction.divided.size
+
+
+class Scheduler:
+    def __init__(self, router: Any) -> None:
+        self.router = router
+        self.env = router.coordinator.env
+        self.roster = router.coordinator.roster
+        self.clock = router.coordinator.clock
+        self.waiting: list[Transaction] = []
+        self.used: set[bytes] = set()                      # the keys of running attempts
+        self.contended: dict[bytes, int] = {}              # stored key -> its remaining uses
+        self.free_lanes: list[tuple[int, int]] = []        # with the number of their last attempt
+        self.running: dict[int, Attempt] = {}              # by lane
+        self.is_due = False
+        self.counts = dict.fromkeys(("transactions", "attempts", "aborted_attempts"), 0)
+
+    def submit(self, job: Any, divided: Divided, then: Then) -> None:
+        """Run the transaction of a job that has been admitted: `then(encoded reply, Failure)`."""
+        deadline = new_deadline(self.roster, job.levels.write_timeout_ms, job.levels.read_timeout_ms)
+        is_alone = bool(job.watched or job.home.tracked or divided.may_fail_in_part)
+        age_hlc = self.clock.stamp() if self.clock.agreed else self.clock.last
+        self.counts["transactions"] += 1
+        self.waiting.append(Transaction(job, divided, then, deadline, age_hlc, is_alone))
+        self.depart_soon()
+
+    def is_running(self, lane: int, number: int) -> bool:
+        return lane in self.running and self.running[lane].header.number == number
+
+    def depart_soon(self) -> None:
+        if self.waiting and not self.is_due:
+            self.is_due = True
+            self.env.call_later(0, self.depart)
+
+    def depart(self) -> None:
+        """Start all that can run. None passes an older one that waits for the same key."""
+        self.is_due = False
+        waiting, self.waiting = sorted(self.waiting, key=age_of), []
+        awaited: set[bytes] = set()
+        parties: list[Party] = []
+        open_parties: dict[object, Party] = {}
+        for transaction in waiting:
+            if not transaction.deadline.may_begin(self.roster, None):
+                transaction.answer(None, NO_TURN)
+                continue
+            kind = kind_of(transaction)
+            party = open_parties.get(kind)
+            if party is None or not party.has_room(transaction):
+                party = Party()
+            if transaction.holds_keys and not self.take_keys(transaction, party, awaited):
+                self.waiting.append(transaction)
+                continue
+            if not party.transactions:
+                open_parties[kind] = party
+                parties.append(party)
+            party.add(transaction)
+        for party in parties:
+            Driver(self.run(party)).go_on()
+
+    def take_keys(self, transaction: Transaction, party: Party, awaited: set[bytes]) -> bool:
+        keys = transaction.divided.keys
+        if not (awaited.isdisjoint(keys) and self.used.intersection(keys) <= party.keys.keys()):
+            awaited.update(keys)
+            return False
+        self.used.update(keys)
+        return True
+
+    # -- one party ----------------------------------------------------------------------------
+
+    def run(self, party: Party) -> Steps:
+        group = self.new_group(party)
+        try:
+            yield from group.run()
+        except BaseException:
+            for transaction in party.transactions:
+                if transaction.then is not None:
+                    transaction.answer(None, BROKEN)
+            raise
+        finally:
+            self.end(party, group)
+
+    def new_group(self, party: Party) -> Group:
+        first = party.transactions[0]
+        header = Header()
+        header.resp = first.job.resp
+        if not first.holds_keys:
+            return Reading(self.router, party.transactions, header, levels_of_steps(first.job))
+        header.lane, last_number = self.free_lanes.pop() if self.free_lanes else (self.new_lane(), 0)
+        header.number = last_number + 1
+        header.age_hlc = first.age_hlc
+        header.began_ms = self.clock.now_ms
+        header.origin = self.roster.me
+        attempt = Attempt(self.router, party.transactions, header, levels_of_steps(first.job),
+                          self.awaited_key(party))
+        self.running[header.lane] = attempt
+        self.counts["attempts"] += 1
+        return attempt
+
+    def new_lane(self) -> int:
+        return int(self.env.random.randrange(1, 1 << LANE_BITS))
+
+    def awaited_key(self, party: Party) -> bytes | None:
+        """Return the key that an attempt should begin with. All nodes choose the least of their contended
+        keys, so they tend to queue for the same one."""
+        key = min(self.contended.keys() & party.keys.keys(), default=None) if self.contended else None
+        if key is not None:
+            self.contended[key] -= 1
+            if not self.contended[key]:
+                del self.contended[key]
+        return key
+
+    def end(self, party: Party, group: Group) -> None:
+        """A lane goes on only after an attempt that has left no held part, and can get none later."""
+        if isinstance(group, Attempt):
+            del self.running[group.header.lane]
+            self.used.difference_update(party.keys)
+            self.counts["aborted_attempts"] += group.phase is Phase.ABORTED
+            if group.phase is Phase.FINISHED:
+                self.free_lanes.append((group.header.lane, group.header.number))
+                self.note_progress(party)
+        if len(self.contended) > CONTENDED_KEYS_MAX:
+            self.contended.clear()
+        self.contended.update(dict.fromkeys(group.contended, CONTENDED_USES))
+        self.waiting += [transaction for transaction in party.transactions if transaction.then is not None]
+        self.depart_soon()
+
+    def note_progress(self, party: Party) -> None:
+        """Those that have waited for its keys are in a queue that moves."""
+        for transaction in self.waiting:
+            if not party.keys.keys().isdisjoint(transaction.divided.keys):
+                transaction.deadline.renew_in_queue(self.roster, transaction.job.levels.write_timeout_ms)
+
+
+def age_of(transaction: Transaction) -> int:
+    return transaction.age_hlc
+
+
+def kind_of(transaction: Transaction) -> object:
+    """Return what is equal for the transactions that may be joined."""
+    if transaction.is_alone:
+        return transaction
+    return transaction.holds_keys, transaction.job.resp, transaction.overwritten

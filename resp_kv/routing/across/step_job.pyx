@@ -1,0 +1,171 @@
+"""The job of one step of an attempt, for partitions that have the same replicas and the same leader.
+
+    body   := "%" | step | read level | read time-out | header | part*                          (parts.pyx)
+    reply  := an array with a part for each of those, and perhaps the partitions that were not done
+
+A part is its own receipt. So the job counts as one without effects, and is simply sent again if its answer is
+lost.
+"""
+
+from cluster.atomic.marking cimport need_all
+from cluster.atomic.view cimport View
+from cluster.bus.wire cimport STRICT
+from cluster.placement.keys cimport DATABASE_AT, WHOLE, is_stored_key
+from cluster.storage.database cimport Database
+from cluster.versions.fields cimport Input, take_number
+from libc.stdint cimport uint8_t
+from resp_kv.resp.writer cimport ReplyBuffer
+from resp_kv.routing.across.parts cimport (
+    ABORT, CHECK, COMMANDS, COMMIT, DECIDE, DONE, HEADER, HOLD, HOLD_FIRST, INSPECT, NAMES, READ, REPEATED,
+    REPLIES, TIMES, VALIDATE, VERSIONS, WATCH, WATCHES, Part, Share, part_key, take_header, take_part,
+    write_header, write_number, write_part)
+from resp_kv.routing.across.steps cimport run_step
+from resp_kv.routing.execute.context cimport CommandContext
+
+from cluster.bus.wire import BadFrame
+from cluster.errors import NeedsDisk, StoreError
+from cluster.quorum.failure import refusal
+from cluster.versions.fields import Malformed
+from resp_kv.commands import load
+from resp_kv.resp.encoding import elements_of
+from resp_kv.resp.values import Encoded
+
+STEP_REQUEST = b"%"
+EXEC = load()[b"exec"]
+DAMAGED = "a damaged step of a transaction"
+NO_LOG = refusal("NOQUORUM the level of this transaction is no majority of a partition's replicas now")
+
+
+cdef StepJob make_step_job(Roster roster, Step step, Header header, list requests, Levels levels):
+    cdef StepJob job = StepJob.__new__(StepJob)
+    cdef Part part
+    cdef Share share
+    job.begin(None, [], 0, header.resp, None, levels)
+    job.step, job.header, job.requests, job.queued = step, header, requests, []
+    job.is_transaction = job.needs_log = True
+    job.of_many = len(requests) > 1
+    job.stored = [share.key for part in requests for share in part.shares if share.key]
+    if step not in (CHECK, READ, VALIDATE, WATCH):
+        job.stored += [part_key(part.partition << roster.slot_shift, header.lane) for part in requests]
+    return job
+
+
+cdef class StepJob(Job):
+    cdef list reads(self, bint is_logged):
+        """Like a batch, it expects to find its keys at hand."""
+        return []
+
+    cdef list further_reads(self, node):
+        return list(self.stored)
+
+    def senders(self):
+        """To its report, the job is one EXEC."""
+        return [(self.client, [(EXEC, [b"exec"])])]
+
+    cpdef object run_for(self, CommandContext context, view):
+        cdef bint releases = self.step in (DECIDE, COMMIT, ABORT)
+        if (<View>view).leader is None or (<View>view).leader.log.is_local:
+            raise StoreError(NO_LOG)
+        if not releases:
+            self.wakeups = None
+        context.reply, context.may_wait = ReplyBuffer.__new__(ReplyBuffer), False
+        context.reply.resp3 = self.resp == 3
+        (<View>view).coordinator.prefetch_all(self.stored)
+        try:
+            answers = run_step(context, self.step, self.header, self.requests)
+        except NeedsDisk:
+            need_all(view, self.stored)
+            raise
+        if releases:
+            context.real.router.locks.mark_waits.release(self.stored)
+        return Encoded(encoded_answers(self.step, answers))
+
+    cpdef bytes encoded(self, scripts=None, bint with_texts=False):
+        cdef ReplyBuffer out = ReplyBuffer.__new__(ReplyBuffer)
+        out.raw(<bytes>STEP_REQUEST, 1)
+        write_number(out, self.step)
+        write_number(out, self.levels.read)
+        write_number(out, self.levels.read_timeout_ms)
+        write_header(out, self.header)
+        for part in self.requests:
+            write_part(out, part, fields_of_request(self.step))
+        return out.start[:out.size]
+
+
+def decoded_step(router, command):
+    """Return the job of an IncomingCommand. Raises BadFrame."""
+    cdef bytes body = command.body
+    cdef Input source = Input(<const uint8_t*>body + 1, <const uint8_t*>body + len(body))
+    cdef Roster roster = router.coordinator.roster
+    cdef list requests = []
+    try:
+        step = take_number(&source)
+        read_level = take_number(&source)
+        levels = Levels(read_level, command.level, take_number(&source), command.timeout_ms, STRICT)
+        header = take_header(&source)
+        while source.at < source.end:
+            requests.append(take_part(&source, True))
+            check_request(roster, router.node.keyspaces, requests[-1])
+    except (Malformed, OverflowError) as error:
+        raise BadFrame(f"{DAMAGED}: {error}") from None
+    if step > WATCH or len({(<Part>part).partition for part in requests}) != len(requests):
+        raise BadFrame(DAMAGED)
+    return make_step_job(roster, <Step>step, header, requests, levels)
+
+
+cdef int check_request(Roster roster, list keyspaces, Part part) except -1:
+    cdef Share share
+    if part.partition >= len(roster.plans):
+        raise BadFrame(DAMAGED)
+    for share in part.shares:
+        if share.db >= len(keyspaces) or (share.key and not (
+                is_stored_key(share.key, len(share.key))
+                and roster.plan_of(share.key).partition == part.partition
+                and <uint8_t>share.key[DATABASE_AT] == (<Database>keyspaces[share.db]).database < WHOLE)):
+            raise BadFrame(DAMAGED)
+    return 0
+
+
+cdef int fields_of_request(Step step) noexcept:
+    if step in (HOLD, HOLD_FIRST, READ):
+        return NAMES | COMMANDS | WATCHES
+    return NAMES | TIMES | (VERSIONS if step == VALIDATE else 0)
+
+
+cdef int fields_of_answer(Step step, Part answer) except -1:
+    if answer.verdict != DONE and answer.verdict != REPEATED:
+        return NAMES
+    if step == INSPECT:
+        return HEADER | TIMES
+    if step == WATCH:
+        return WATCHES
+    return TIMES | REPLIES | (VERSIONS if step == READ else 0)
+
+
+cdef bytes encoded_answers(Step step, list answers):
+    cdef ReplyBuffer out = ReplyBuffer.__new__(ReplyBuffer), one = ReplyBuffer.__new__(ReplyBuffer)
+    out.header(c"*", len(answers))
+    for answer in answers:
+        one.truncate(0)
+        write_part(one, answer, fields_of_answer(step, answer))
+        out.bulk(one.start, one.size)
+    return out.start[:out.size]
+
+
+cdef list answers_in(StepJob job, bytes reply):
+    """Return a Part for each request of a job, or None where its entry has failed. Raises ValueError."""
+    cdef list elements = elements_of(reply), answers = []
+    cdef bytes element
+    cdef Input source
+    cdef Part answer
+    undone = set(map(int, elements.pop().split()[1:])) if len(elements) == len(job.requests) + 1 else None
+    if len(elements) != len(job.requests):
+        raise ValueError("answers to other requests")
+    for element in elements:
+        source = Input(element, <const uint8_t*>element + len(element))
+        while source.at[0] != c"\n":
+            source.at += 1
+        source.at += 1
+        answer = take_part(&source, True)
+        answers.append(None if undone is not None and answer.partition in undone else answer)
+    return answers

@@ -1,0 +1,390 @@
+"""What each step of an attempt does in a partition. It is one run of a job, and so one entry of the log.
+
+    HOLD        compare the watched keys, run the commands on trial, mark all keys, and store the part. It
+                waits for the marks of younger attempts, and yields to older ones
+    HOLD_FIRST  the same for an attempt that holds nothing yet, and so may wait for any other
+    CHECK       say whether all marks are still there
+    DECIDE      at the home: COMMIT if they are, else ABORT
+    COMMIT      release the keys, and run the commands of those that still had their mark
+    ABORT       release the keys. Where there is no part it stores one, which stops a late HOLD
+    CLOSE       give a committed home its deadline
+    INSPECT     show the lane's part, and clear those marks of the given keys that it does not account for
+    READ        run commands that have no effect, and name the versions of their keys
+    VALIDATE    say whether the keys still have those versions
+    WATCH       say what WATCH notes of the keys
+
+Any step may come late, or twice. These invariants are checked, and a broken one halts the node:
+
+    a part changes only as the diagram in parts.pyx allows, and its lane's next attempt replaces no held one
+    a key is marked only while no other attempt holds it, and a part ends only with all its marks gone
+"""
+
+cimport cython
+from cluster.atomic.marking cimport (
+    Sight, VersionName, is_same_version, log_replacement, look_at, note_aliases, put_mark, remove_mark)
+from cluster.atomic.receipts cimport RECEIPT_MS, RECEIPT_REPLY_BYTES_MAX
+from cluster.atomic.view cimport View
+from cluster.placement.keys cimport PREFIX_BYTES
+from cluster.storage.store cimport FOUND, PENDING
+from cluster.versions.fields cimport Input
+from cluster.versions.hlc cimport LOGICAL_BITS
+from cluster.versions.row cimport Row
+from cluster.versions.version cimport Version
+from libc.stdint cimport uint8_t, uint64_t
+from resp_kv.commands.call cimport SHORT_REPLY_BYTES
+from resp_kv.routing.across.commands cimport keyspace_of, run_commands
+from resp_kv.routing.across.parts cimport (
+    ABORT, ABORTED, CHANGED, CHECK, CLOSE, COMMANDS, COMMIT, COMMITTED, DECIDE, DONE, HEADER, HELD, HOLD,
+    HOLD_FIRST, INSPECT, MUST_WAIT, NAMES, NEEDS_KEYS, NO_PART, OVERWRITTEN, READ, REPEATED, REPLIES,
+    SUPERSEDED, TIMES, UNKNOWN, VALIDATE, VERSIONS, YIELDS, Part, Share, Verdict, encoded_part, new_part,
+    new_share, part_key, take_part)
+
+from cluster.branches import reached
+from cluster.errors import NeedsDisk, StoreError
+from cluster.quorum.failure import refusal
+from resp_kv.commands.reply_limit import ReplyTooLarge
+from resp_kv.routing.execute.watching import CLOCK_ERROR_MS, dot_of, holds, watch
+
+
+cdef list run_step(CommandContext context, Step step, Header header, list requests):
+    """Return a Part that answers each of the requests. Raises NeedsDisk and StoreError."""
+    cdef Run run = Run.__new__(Run)
+    run.context, run.view, run.step, run.header = context, context.view, step, header
+    run.may_wait = len(requests) == 1
+    run.view.passes_marks = True
+    cdef list answers = [run.answer(request) for request in requests]
+    if step == HOLD or step == HOLD_FIRST:
+        run.mark_all(requests, answers)
+    if run.unchanged:
+        note_aliases(run.view, run.unchanged)
+    run.view.passes_marks = False
+    return answers
+
+
+@cython.final
+cdef class Run:
+    cdef CommandContext context
+    cdef View view
+    cdef Step step
+    cdef Header header
+    cdef bint may_wait                     # it holds up no other partition
+    cdef dict unchanged                    # the keys that it has released as they were: see `note_aliases`
+
+    cdef Part answer(self, Part request):
+        if self.step == HOLD or self.step == HOLD_FIRST:
+            return self.try_holding(request)
+        if self.step == CHECK:
+            return verdict_on(request, DONE if self.has_all_marks(request) else OVERWRITTEN)
+        if self.step == DECIDE or self.step == COMMIT or self.step == ABORT:
+            return self.finish(request)
+        if self.step == CLOSE:
+            return self.close(request)
+        if self.step == INSPECT:
+            return self.inspect(request)
+        if self.step == VALIDATE:
+            return verdict_on(request, DONE if self.has_all_versions(request) else OVERWRITTEN)
+        return self.read(request) if self.step == READ else self.watch_keys(request)
+
+    cdef int halt(self, str invariant) except -1:
+        return self.view.coordinator.env.halt(invariant)
+
+    # -- the record ---------------------------------------------------------------------------
+
+    cdef bytes key_of(self, int partition, uint64_t lane):
+        return part_key(partition << self.view.coordinator.roster.slot_shift, lane)
+
+    cdef Part load(self, int partition, uint64_t lane, bint with_shares):
+        """Return a lane's part. One that has expired counts for as long as it is there."""
+        cdef Row row
+        cdef int answer = self.view.find(self.key_of(partition, lane), &row)
+        if answer == PENDING:
+            raise NeedsDisk
+        if answer != FOUND or not row.value_bytes:
+            return new_part(partition, [])
+        cdef Input source = Input(<const uint8_t*>row.value, <const uint8_t*>row.value + row.value_bytes)
+        return take_part(&source, with_shares)
+
+    cdef int store(self, Part before, Part part, int fields, bint is_open) except -1:
+        cdef Version record = Version.__new__(Version)
+        part.header = self.header
+        if not may_follow(before, part) or (part.state == HELD and not is_open):
+            self.halt(f"part {number_of(before)} of a lane in state {before.state} is replaced by part "
+                      f"{number_of(part)} in state {part.state}")
+        record.key = self.key_of(part.partition, self.header.lane)
+        record.value = encoded_part(part, HEADER | TIMES | fields)
+        record.hlc, record.actor = self.view.stamp_blind(record.key), self.view.actor
+        record.deadline_ms = 0 if is_open else self.view.clock.now_ms + RECEIPT_MS
+        return self.view.write_record(record)
+
+    # -- reading, and the trial ---------------------------------------------------------------
+
+    cdef Part look(self, Part request):
+        """Return the versions of the keys, or what stands in the way of the step."""
+        cdef Part answer = verdict_on(request, DONE)
+        cdef Share share, seen
+        cdef Sight sight
+        answer.time_ms = self.view.clock.now_ms
+        for share in request.shares:
+            seen = new_share(share.key, share.db)
+            answer.shares.append(seen)
+            if not share.key:
+                continue
+            look_at(self.view, share.key, &sight)
+            if sight.lane:
+                return self.meet_mark(request, share, sight.lane)
+            if share.watch and not holds(self.context, (share.db, share.key[PREFIX_BYTES:]),
+                                         dot_of(share.watch.split())):
+                return verdict_on(request, CHANGED, share)
+            seen.version, seen.deadline_ms = sight.version, sight.deadline_ms
+            if sight.changes_ms and not 0 < answer.changes_ms < sight.changes_ms:
+                answer.changes_ms = sight.changes_ms
+        return answer
+
+    cdef Part meet_mark(self, Part request, Share share, uint64_t lane):
+        """An attempt that holds keys waits only for younger ones, so there is no deadlock (wait-die)."""
+        cdef Part holder
+        if self.step == HOLD:
+            holder = self.load(request.partition, lane, False)
+            if holder.state == HELD and (holder.header.age_hlc, holder.header.origin) < (
+                    self.header.age_hlc, self.header.origin):
+                return verdict_on(request, YIELDS, share)
+        if self.may_wait:
+            self.view.meet_mark(share.key, lane)
+        return verdict_on(request, MUST_WAIT)
+
+    cdef int add_replies(self, Part request, Part answer) except -1:
+        """Commands without a key run only once if they have an effect: with the decision."""
+        cdef Share share
+        cdef Py_ssize_t at
+        for at, share in enumerate(request.shares):
+            if not share.has_effects:
+                (<Share>answer.shares[at]).replies = run_commands(self.context, share, False)
+            elif share.key:
+                (<Share>answer.shares[at]).replies = self.run_on_trial(share)
+            if self.context.reply.size > SHORT_REPLY_BYTES and self.context.reply.size > (
+                    bytes_max := self.context.real.config.get("max-reply-bytes")):
+                raise StoreError(refusal(ReplyTooLarge(bytes_max).text))
+        return 0
+
+    cdef bytes run_on_trial(self, Share share):
+        """Nobody is told of what the commands do, and nothing is counted."""
+        cdef int observed = self.context.traffic.observed
+        cdef uint64_t hits = self.view.shared.hits, misses = self.view.shared.misses
+        self.context.traffic.observed = 0
+        try:
+            return run_commands(self.context, share, False)
+        finally:
+            self.context.traffic.observed = observed
+            self.view.shared.hits, self.view.shared.misses = hits, misses
+
+    cdef Part read(self, Part request):
+        cdef Part answer = self.look(request)
+        if answer.verdict == DONE:
+            self.add_replies(request, answer)
+            answer.since_hlc = max(self.view.coordinator.replica.verified[request.partition],
+                                   answer.time_ms - <uint64_t>CLOCK_ERROR_MS << LOGICAL_BITS)
+        return answer
+
+    cdef bint has_all_versions(self, Part request) except -1:
+        """A missing key may have come and gone, if a replica may have purged a tombstone since the READ."""
+        cdef uint64_t verified_hlc = self.view.coordinator.replica.verified[request.partition]
+        cdef Share share
+        cdef Sight sight
+        for share in request.shares:
+            if share.key:
+                look_at(self.view, share.key, &sight)
+                if not is_same_version(sight.version, share.version) or sight.lane or (
+                        verified_hlc > request.since_hlc and not sight.is_live):
+                    return False
+        return True
+
+    cdef Part watch_keys(self, Part request):
+        cdef Part answer = self.look(request)
+        cdef Share share
+        for share in answer.shares if answer.verdict == DONE else ():
+            keyspace_of(self.context, share)
+            self.view.commit_seen(share.key)
+            share.watch = watch(self.context, share.key[PREFIX_BYTES:])
+        return answer
+
+    # -- holding ------------------------------------------------------------------------------
+
+    cdef Part try_holding(self, Part request):
+        """The record that would stop a very late HOLD may have expired."""
+        cdef Part before = self.load(request.partition, self.header.lane, False)
+        if number_of(before) >= self.header.number:
+            return verdict_on(request, REPEATED)
+        if before.state == HELD or self.is_too_old():
+            return verdict_on(request, UNKNOWN)
+        cdef Part answer = self.look(request)
+        if answer.verdict == DONE:
+            self.add_replies(request, answer)
+        return answer
+
+    cdef bint is_too_old(self) noexcept:
+        return self.view.clock.now_ms > self.header.began_ms + RECEIPT_MS // 2
+
+    cdef int mark_all(self, list requests, list answers) except -1:
+        """Drop what the trials have written. The run goes on, so the lease of its start still counts."""
+        cdef uint64_t run_ms = self.view.run_ms
+        cdef Py_ssize_t at
+        self.view.begin()
+        self.view.run_ms, self.view.passes_marks = run_ms, True
+        for at in range(len(requests)):
+            if (<Part>answers[at]).verdict == DONE:
+                self.hold(requests[at], answers[at])
+        return 0
+
+    cdef int hold(self, Part request, Part answer) except -1:
+        cdef Share share, held
+        cdef Sight sight
+        cdef Py_ssize_t at
+        for at, share in enumerate(request.shares):
+            held = answer.shares[at]
+            held.has_effects = share.has_effects
+            held.commands = share.commands if share.has_effects else b""
+            if share.key:
+                look_at(self.view, share.key, &sight)
+                put_mark(keyspace_of(self.context, share), share.key, &sight, self.header.lane)
+        answer.state, answer.partitions = HELD, request.partitions
+        return self.store(self.load(request.partition, self.header.lane, False), answer,
+                          NAMES | COMMANDS | VERSIONS, True)
+
+    cdef bint has_all_marks(self, Part part) except -1:
+        cdef Share share
+        cdef Sight sight
+        for share in part.shares:
+            if share.key:
+                look_at(self.view, share.key, &sight)
+                if not sight.is_marked or sight.lane != self.header.lane:
+                    return False
+        return True
+
+    # -- finishing ----------------------------------------------------------------------------
+
+    cdef Part finish(self, Part request):
+        cdef Part before = self.load(request.partition, self.header.lane, True)
+        if number_of(before) > self.header.number:
+            return verdict_on(request, SUPERSEDED)
+        if number_of(before) < self.header.number:
+            return self.finish_unheld(request, before)
+        if before.state == ABORTED and self.step != ABORT and self.is_too_old():
+            return verdict_on(request, UNKNOWN)        # it may stand where a committed part has expired
+        if before.state != HELD:
+            before.verdict = REPEATED
+            return before
+        if not self.has_locked(before):
+            before.verdict = NEEDS_KEYS
+            return before
+        cdef Part part = new_part(request.partition, [])
+        cdef bint commits = self.step == COMMIT or (self.step == DECIDE and self.has_all_marks(before))
+        cdef Py_ssize_t reply_bytes = self.context.reply.size
+        part.state = COMMITTED if commits else ABORTED
+        part.partitions, part.time_ms = before.partitions, request.time_ms
+        self.release_all(before, part)
+        reply_bytes = self.context.reply.size - reply_bytes
+        self.store(before, part, REPLIES if commits and reply_bytes <= RECEIPT_REPLY_BYTES_MAX else 0,
+                   commits and len(part.partitions) != 0)
+        return part
+
+    cdef Part finish_unheld(self, Part request, Part before):
+        if self.step != ABORT or before.state == HELD:
+            return verdict_on(request, UNKNOWN)
+        cdef Part part = new_part(request.partition, [])
+        part.state = ABORTED
+        self.store(before, part, 0, False)
+        return part
+
+    cdef bint has_locked(self, Part part) except -1:
+        cdef Share share
+        for share in part.shares:
+            if share.key and share.key not in self.view.locked:
+                return False
+        return True
+
+    cdef int release_all(self, Part held, Part part) except -1:
+        """The clock is put back to the time of the attempt, at which none of its keys had expired. Stamps go
+        on from the present."""
+        cdef uint64_t now_ms = self.view.clock.now_ms
+        cdef Share share, ended
+        node = self.context.real
+        node_ms = node.now_ms
+        self.view.stamp()
+        self.view.clock.now_ms = min(now_ms, part.time_ms or held.time_ms)
+        node.now_ms = self.view.clock.now_ms
+        try:
+            for share in held.shares:
+                ended = new_share(share.key, share.db)
+                part.shares.append(ended)
+                if share.key:
+                    ended.replies = self.release(share, part.state == COMMITTED)
+                elif part.state == COMMITTED:
+                    ended.replies = run_commands(self.context, share, False)
+        finally:
+            self.view.clock.now_ms = now_ms
+            node.now_ms = node_ms
+        return 0
+
+    cdef bytes release(self, Share share, bint commits):
+        """Return the replies of a key's commands, or b"" if those of the trial count. A key without its mark
+        was overwritten after the transaction, and stays as it is."""
+        cdef Sight held, free, last
+        cdef bytes replies = b""
+        look_at(self.view, share.key, &held)
+        if held.lane != self.header.lane:
+            reached("a held key was overwritten")
+            log_replacement(self.view, share.key)
+            return replies
+        remove_mark(keyspace_of(self.context, share), share.key, &held, share.deadline_ms)
+        look_at(self.view, share.key, &free)
+        if commits and held.is_marked:
+            replies = run_commands(self.context, share, True)
+        look_at(self.view, share.key, &last)
+        if last.lane == self.header.lane:
+            self.halt("a part ends, and one of its keys keeps its mark")
+        if held.is_marked and is_same_version(free.version, last.version):
+            self.unchanged = self.unchanged or {}
+            self.unchanged[share.key] = as_tuple(share.version), as_tuple(last.version)
+        return replies
+
+    # -- for the resolver ---------------------------------------------------------------------
+
+    cdef Part close(self, Part request):
+        cdef Part part = self.load(request.partition, self.header.lane, True)
+        if number_of(part) == self.header.number and part.state == COMMITTED and part.partitions:
+            part.partitions = []
+            self.store(part, part, REPLIES, False)
+        return verdict_on(request, DONE)
+
+    cdef Part inspect(self, Part request):
+        """A mark outlasts its part only where replicas have lost data. The key's deadline is lost, too."""
+        cdef Part part = self.load(request.partition, self.header.lane, len(request.shares) != 0)
+        cdef Share share
+        cdef Sight sight
+        cdef set held = {share.key for share in part.shares} if part.state == HELD else set()
+        for share in request.shares:
+            look_at(self.view, share.key, &sight)
+            if sight.lane == self.header.lane and share.key not in held:
+                reached("a mark has no held part")
+                remove_mark(keyspace_of(self.context, share), share.key, &sight, 0)
+        return part
+
+
+cdef bint may_follow(Part before, Part after) except -1:
+    if number_of(before) != number_of(after):
+        return number_of(before) < number_of(after) and before.state != HELD and after.state != COMMITTED
+    return after.state != HELD and (before.state == HELD or before.state == after.state)
+
+
+cdef inline uint64_t number_of(Part part) except? 0:
+    return 0 if part.state == NO_PART else part.header.number
+
+
+cdef Part verdict_on(Part request, Verdict verdict, Share cause=None):
+    cdef Part answer = new_part(request.partition, [] if cause is None else [cause])
+    answer.verdict = verdict
+    return answer
+
+
+cdef inline tuple as_tuple(VersionName version):
+    return version.hlc, version.actor, version.annotation

@@ -25,15 +25,21 @@ OPERATIONS_PER_BANK = 600
 class Banks:
     """All banks of a run. They use the nodes' default level."""
 
+    workload_class = Workload
+
     def __init__(self):
         self.lock, self.banks, self.faults = threading.Lock(), [], []
 
     def current(self):
         with self.lock:
             if not self.banks or len(self.banks[-1].operations) >= OPERATIONS_PER_BANK:
-                self.banks.append(Bank(f"bank{len(self.banks)}", len(self.banks) % 2, "default"))
-                self.banks[-1].has_one_order = self.banks[-1].database == 1
+                self.banks.append(self.new_bank(len(self.banks)))
             return self.banks[-1]
+
+    def new_bank(self, number):
+        bank = Bank(f"bank{number}", number % 2, "default")
+        bank.has_one_order = bank.database == 1
+        return bank
 
     def blame(self, bank, anomaly):
         self.faults.append(f"{bank.prefix} {anomaly.what}: {anomaly.operations}")
@@ -119,7 +125,7 @@ class BankClient(threading.Thread):
         super().__init__(daemon=True, name=f"bank client {number}")
         self.nodes, self.banks, self.pause_s = nodes, banks, pause_s
         self.random = random.Random(f"{seed} bank {number}")
-        self.workload = Workload(self.random, sloppy=not strict)
+        self.workload = banks.workload_class(self.random, sloppy=not strict)
         self.stopping, self.crash = threading.Event(), None
 
     def run(self):

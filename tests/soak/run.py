@@ -8,6 +8,7 @@ a seed makes a run alike, not the same. At the end everything is healed, and the
 watch.py): every node answers every key alike and rightly, each replica has it itself, items of carts are
 all there, no node died by itself or logged a bug, memory and file descriptors stayed in bounds.
 Transactions, scripts and locks were strictly serializable (banks.py), with either kind of quorum.
+So were transactions across slots (across.py), which are sent at the default level.
 Half of the clients work in the spread database 0, and the others in the whole database 1.
 
 The quorum is strict in runs with an even seed, and every read is judged at once. With a sloppy one (odd
@@ -30,6 +31,7 @@ from tests.e2e.bad_disk import OnBadDisks
 from tests.e2e.cluster import Cluster
 from tests.e2e.network import Network, why_not
 from tests.e2e.server import eventually
+from tests.soak.across import AcrossBanks
 from tests.soak.banks import BankClient, Banks
 from tests.soak.clients import HELD, SHOWN, Client, union
 from tests.soak.faults import COPIES, WHOLE, Faults
@@ -37,7 +39,7 @@ from tests.soak.history import History
 from tests.soak.watch import Watch
 
 SPREAD = 0
-CLIENTS, BANK_CLIENTS = 5, 4           # the first for each database
+CLIENTS, BANK_CLIENTS = 5, 4           # for each database, and for each kind of banks
 PAUSE_S, BANK_PAUSE_S = 0.006, 0.02
 FAULTS_SHOWN = 20
 
@@ -82,20 +84,21 @@ def soak(seconds, seed, nodes=3, level="QUORUM", keep=False, directives=()):
                 folder, "--sloppy-quorum", "no" if strict else "yes", "--read-consistency", level,
                 "--write-consistency", level, *directives, nodes=nodes, network=network))
             faults = running.enter_context(Faults(cluster, random.Random(seed), say))
-            return run(cluster, faults, seconds, seed, strict, say)
+            all_banks = [Banks(), AcrossBanks()] if level == "QUORUM" else [Banks()]
+            return run(cluster, faults, all_banks, seconds, seed, strict, say)
     finally:
         if not keep:
             shutil.rmtree(folder, ignore_errors=True)
 
 
-def run(cluster, faults, seconds, seed, strict, say):
+def run(cluster, faults, all_banks, seconds, seed, strict, say):
     histories = History(SPREAD), History(WHOLE, is_one_order=True)
-    banks, watch = Banks(), Watch(cluster)
+    watch = Watch(cluster)
     clients = [Client(number, cluster.nodes, histories[number % 2], seed, strict or number % 2 == WHOLE,
                       PAUSE_S)
                for number in range(2 * CLIENTS)]
     clients += [BankClient(number, cluster.nodes, banks, seed, strict, BANK_PAUSE_S)
-                for number in range(BANK_CLIENTS)]
+                for number, banks in enumerate(all_banks * BANK_CLIENTS)]
     for thread in (*clients, watch):
         thread.start()
     try:
@@ -108,12 +111,13 @@ def run(cluster, faults, seconds, seed, strict, say):
     faults.settle()
     say(f"faults {faults.done}; at most {max(watch.rss_bytes) >> 20} MB and {max(watch.descriptors)} "
         "descriptors a node")
-    say(banks.summary())
     for history in histories:
         say(f"database {history.database}: {history.operations} commands, {history.errors} errors")
         judge(cluster, history)
-    banks.judge(cluster[0])
-    return ([fault for history in histories for fault in history.faults] + banks.faults + watch.faults()
+    for banks in all_banks:
+        say(banks.summary())
+        banks.judge(cluster[0])
+    return ([fault for judged in (*histories, *all_banks) for fault in judged.faults] + watch.faults()
             + [f"{client.name} crashed: {client.crash!r}" for client in clients if client.crash])
 
 

@@ -60,8 +60,7 @@ def test_a_bitmap_of_user_ids(doors, database):
     assert (other.bitcount("active"), other.bitpos("active", 1)) == (2, 100_000)
 
 
-@pytest.fixture
-def django_settings(doors):
+def configure_django():
     import django
     from django.conf import settings
 
@@ -69,8 +68,14 @@ def django_settings(doors):
         settings.configure(SECRET_KEY="x", INSTALLED_APPS=["django.contrib.sessions"],
                            SESSION_ENGINE="django.contrib.sessions.backends.cache")
         django.setup()
+
+
+@pytest.fixture
+def django_settings(doors):
+    from django.conf import settings
     from django.test import override_settings
 
+    configure_django()
     cache = {"BACKEND": "django.core.cache.backends.redis.RedisCache",
              "LOCATION": [f"redis://127.0.0.1:{door.port}/1" for door in doors]}
     with override_settings(CACHES={"default": cache}):

@@ -7,7 +7,6 @@ waiters look again now and then.
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
-from functools import partial
 from typing import Any
 
 from cluster.timing import timers
@@ -48,18 +47,18 @@ class MarkWaits:
         self.set_timer()
         return True
 
-    def release(self, keys: Iterable[bytes]) -> None:
-        """The run under way removes the marks of these stored keys. Their waiters follow its entry."""
+    def release(self, keys: Iterable[bytes], locks: Any) -> None:
+        """The run under way has locked these stored keys, and removes their marks. Their waiters queue for
+        those locks, so that no later command passes them."""
         for key in keys if self.queues else ():
-            if (queue := self.queues.pop(key, None)) is not None:
-                self.env.call_later(0, partial(self.wake, queue))
+            for execution in self.take(self.queues.pop(key)) if key in self.queues else ():
+                if key not in execution.keys or not locks.wait(execution):
+                    self.env.call_later(0, execution.resume)
 
-    def wake(self, queue: Queue) -> None:
+    def take(self, queue: Queue) -> list[Any]:
         executions, queue.executions = queue.executions, []
         self.waiting -= len(executions)
-        for execution in executions:
-            if execution.task is not None:
-                execution.resume()
+        return [execution for execution in executions if execution.task is not None]
 
     def set_timer(self) -> None:
         if self.queues and not self.has_timer:
@@ -78,6 +77,7 @@ class MarkWaits:
                     del self.queues[key]
             elif now_ms >= queue.since_ms + LOOK_MS:
                 queue.looked_ms = now_ms
-                self.wake(queue)
+                for execution in self.take(queue):
+                    execution.resume()
                 if now_ms >= queue.since_ms + patience_ms and self.on_overdue is not None:
                     self.on_overdue(key, queue.lane)

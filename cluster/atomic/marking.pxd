@@ -14,6 +14,8 @@ cdef struct Sight:                     # what a step has to know of a key
     uint64_t lane                      # of the mark on any of its siblings, or 0
     bint is_marked                     # the version that it shows has that mark
     bint is_live, is_collection
+    bint has_timed_fields
+    bint has_expired_field             # that is still stored, so the next field's deadline is not known
 
 
 cdef inline bint is_same_version(VersionName one, VersionName other) noexcept:

@@ -80,6 +80,8 @@ cdef int look_at(View view, bytes key, Sight* sight) except -1:
 cdef int look_at_fields(Head head, uint64_t now_ms, Sight* sight) except -1:
     cdef uint64_t first_ms = int.from_bytes((summary_of(head) or b"")[:8], "little")
     sight.deadline_ms = key_deadline_ms(head)
+    sight.has_timed_fields = True
+    sight.has_expired_field = first_ms <= now_ms
     if now_ms < first_ms and not 0 < sight.changes_ms < first_ms:
         sight.changes_ms = first_ms
     return 0

@@ -118,6 +118,8 @@ class Router:
 
     def depart(self):
         """Send the open batches, because all clients that were ready have been served."""
+        while self.across.is_due:
+            self.across.depart()
         (<Batches>self.batches).flush()
 
     def run(self, Job job, then):

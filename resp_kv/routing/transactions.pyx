@@ -91,6 +91,8 @@ cdef object start_across(router, client, Job job, list named, int db):
     end(client)
     client.select(db)
     resolve = partial(count_outcome, job, (<object>pending).resolve)
+    pipeline.coordinator.roster.commands += len(divided.keys)      # each needs a leader: see affinity.py
+    pipeline.coordinator.roster.logged_commands += len(divided.keys)
     router.across.submit(job, divided, resolve if db == job.db else partial(undo_select, job, resolve))
     return STARTED
 

@@ -9,6 +9,8 @@ A plain SET may replace a mark at any time. But if all marks are still there aft
 answered, they were all there at that instant, which is the attempt's place in the order of all commands. A
 home that is held after all other partitions needs no check, since its HOLD is such an instant.
 
+All commands run at the time of the latest HOLD. If a watched key has expired by then, the attempt is aborted.
+
 Only this node can ask the home to commit. So until it has, it may abort without asking anybody. Afterwards
 only the home's answer counts.
 """
@@ -20,7 +22,7 @@ from typing import Any
 
 from cluster.quorum.failure import Failure
 from cluster.quorum.levels import QUORUM, SERIAL
-from resp_kv.routing.across.parts import Header, Part, State, Step, Verdict
+from resp_kv.routing.across.parts import Header, Part, State, Step, Verdict, new_part
 from resp_kv.routing.across.rounds import Round
 from resp_kv.routing.across.transaction import Group, Steps, Transaction, as_doubt
 
@@ -107,7 +109,7 @@ class Attempt(Group):
         if self.last is not None and not (yield from self.hold([self.home])):
             return False
         failure = self.refusal_of_replies()
-        if failure is None and not self.must_wait_for_expiry():
+        if failure is None and not self.joined.expired_meanwhile():
             return True
         yield from self.abort()
         if failure is not None:
@@ -126,7 +128,16 @@ class Attempt(Group):
         self.unheard += holds.failures
         yield from self.abort()
         self.heed(holds)
+        if not holds.failures and (self.first is not None or self.last is not None):
+            yield from self.wait_for_older(holds)
         return False
+
+    def wait_for_older(self, holds: Round) -> Steps:
+        """The next attempt may begin with the same partition as this one, and would only yield again."""
+        older = [new_part(answer.partition, answer.shares) for answer in holds.objections
+                 if answer.verdict == Verdict.YIELDS]
+        if self.transactions[0].then is not None:
+            yield self.new_round(Step.READ, older[:1])
 
     def check(self) -> Generator[Round, None, bool]:
         """Return whether all partitions beside the home still have their marks."""
@@ -144,6 +155,7 @@ class Attempt(Group):
 
     def note_overwritten(self, partition: int) -> None:
         for transaction in self.using([partition]):
+            transaction.is_alone |= transaction.overwritten is not None
             transaction.overwritten = partition
 
     def abort(self) -> Steps:
@@ -158,7 +170,7 @@ class Attempt(Group):
         self.enter(Phase.DECIDING)
         if len(self.held) != len(self.parts):
             self.router.coordinator.env.halt("an attempt is decided before all its partitions are held")
-        self.joined.use_time(self.joined.time_ms if self.has_one_time() else 0)
+        self.joined.use_time()
         needs_check = self.last is None and self.others
         yield (decision := self.new_round(Step.DECIDE if needs_check else Step.COMMIT, [self.home]))
         answer = decision.answers.get(self.home.partition)

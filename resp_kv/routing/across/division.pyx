@@ -98,7 +98,6 @@ cdef class Joined:
     cdef dict shares                       # by stored key
     cdef readonly dict parts
     cdef readonly uint64_t time_ms         # the latest at which a partition has looked at its keys
-    cdef readonly uint64_t changes_ms      # when the first of those keys expires, or 0
     cdef readonly Py_ssize_t reply_bytes
     cdef dict positions                    # stored key -> how much of its replies has been handed out
     cdef readonly bytes partial_error      # of a write that has failed for some of its keys; see `replies`
@@ -140,9 +139,14 @@ cdef class Joined:
         if b"" in self.shares:
             (<Part>self.parts[home]).shares.append(self.shares[b""])
 
-    def use_time(self, uint64_t time_ms):
+    def use_time(self):
         for part in self.parts.values():
-            (<Part>part).time_ms = time_ms
+            (<Part>part).time_ms = self.time_ms
+
+    def expired_meanwhile(self):
+        """Return the partitions whose answers do not hold at `time_ms`."""
+        cdef Part part
+        return [part.partition for part in self.parts.values() if 0 < part.changes_ms <= self.time_ms]
 
     def take_looks(self, dict answers):
         """Keep what HOLD or READ has found in some partitions."""
@@ -153,8 +157,7 @@ cdef class Joined:
             part = self.parts[answer.partition]
             part.since_hlc = answer.since_hlc
             self.time_ms = max(self.time_ms, answer.time_ms)
-            if answer.changes_ms and not 0 < self.changes_ms < answer.changes_ms:
-                self.changes_ms = answer.changes_ms
+            part.changes_ms = answer.changes_ms
             for at, share in enumerate(part.shares):
                 share.version = (<Share>answer.shares[at]).version
                 share.replies = (<Share>answer.shares[at]).replies

@@ -64,7 +64,7 @@ cdef class Part:
     cdef public list shares
     cdef public list partitions            # of a home: the others
     cdef public uint64_t time_ms           # at which its commands run
-    cdef public uint64_t changes_ms        # when the first of its keys or fields expires, or 0
+    cdef public uint64_t changes_ms        # from when on expiry makes an answer wrong, or 0
     cdef public uint64_t since_hlc         # all writes that a READ has not seen are stamped from here on
 
 

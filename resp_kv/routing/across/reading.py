@@ -1,7 +1,7 @@
 """Transactions that only read, and WATCH. They hold no key.
 
 All partitions are read, and then asked whether their keys still have the same versions. If so, the keys had
-those together at the instant between the two rounds.
+those together at the instant between the two rounds. No key may have expired before the last was read.
 """
 
 from typing import Any
@@ -23,12 +23,13 @@ class Reading(Group):
         self.joined.take_looks(read.answers)
         if (failure := self.refusal_of_replies()) is not None:
             self.refuse(self.transactions, failure)
-        elif not self.must_wait_for_expiry():
+        else:
             yield from self.validate()
 
     def validate(self) -> Steps:
         yield (check := self.new_round(Step.VALIDATE, list(self.parts.values())))
-        outdated = set(self.using([*check.failures, *[answer.partition for answer in check.objections]]))
+        changed = [answer.partition for answer in check.objections]
+        outdated = set(self.using([*check.failures, *changed, *self.joined.expired_meanwhile()]))
         for transaction, reply in zip(self.transactions, self.joined.replies(), strict=True):
             if transaction in outdated:
                 transaction.readings += 1

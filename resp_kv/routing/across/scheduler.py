@@ -70,12 +70,14 @@ class Scheduler:
         return lane in self.running and self.running[lane].header.number == number
 
     def depart_soon(self) -> None:
+        """Have the router call `depart` when all clients that are ready have been served."""
         if self.waiting and not self.is_due:
             self.is_due = True
-            self.env.call_later(0, self.depart)
+            self.router.node.traffic.departing.append(self)
 
     def depart(self) -> None:
         """Start all that can run. None passes an older one that waits for the same key."""
+        self.router.node.traffic.departing.remove(self)
         self.is_due = False
         waiting, self.waiting = sorted(self.waiting, key=age_of), []
         awaited: set[bytes] = set()
@@ -163,14 +165,21 @@ class Scheduler:
         if len(self.contended) > CONTENDED_KEYS_MAX:
             self.contended.clear()
         self.contended.update(dict.fromkeys(group.contended, CONTENDED_USES))
-        self.waiting += [transaction for transaction in party.transactions if transaction.then is not None]
+        for transaction in party.transactions:
+            if transaction.then is not None:
+                self.waiting.append(transaction)
+                if group.contended and self.roster.farthest_ms:    # each turn takes many round trips
+                    self.renew(transaction)
         self.depart_soon()
 
     def note_progress(self, party: Party) -> None:
         """Those that have waited for its keys are in a queue that moves."""
         for transaction in self.waiting:
             if not party.keys.keys().isdisjoint(transaction.divided.keys):
-                transaction.deadline.renew_in_queue(self.roster, transaction.job.levels.write_timeout_ms)
+                self.renew(transaction)
+
+    def renew(self, transaction: Transaction) -> None:
+        transaction.deadline.renew_in_queue(self.roster, transaction.job.levels.write_timeout_ms)
 
 
 def age_of(transaction: Transaction) -> int:

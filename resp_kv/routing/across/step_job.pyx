@@ -77,7 +77,8 @@ cdef class StepJob(Job):
             need_all(view, self.stored)
             raise
         if releases:
-            context.real.router.locks.mark_waits.release(self.stored)
+            locks = context.real.router.locks
+            locks.mark_waits.release(self.stored, locks)
         return Encoded(encoded_answers(self.step, answers))
 
     cpdef bytes encoded(self, scripts=None, bint with_texts=False):

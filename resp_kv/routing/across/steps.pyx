@@ -136,7 +136,10 @@ cdef class Run:
                                          dot_of(share.watch.split())):
                 return verdict_on(request, CHANGED, share)
             seen.version, seen.deadline_ms = sight.version, sight.deadline_ms
-            if sight.changes_ms and not 0 < answer.changes_ms < sight.changes_ms:
+            if self.step == READ and sight.has_expired_field:
+                sight.changes_ms = answer.time_ms + 1
+            if (self.step == READ or share.watch) and sight.changes_ms and (
+                    not 0 < answer.changes_ms < sight.changes_ms):
                 answer.changes_ms = sight.changes_ms
         return answer
 
@@ -245,6 +248,8 @@ cdef class Run:
             held.commands = share.commands if share.has_effects else b""
             if share.key:
                 look_at(self.view, share.key, &sight)
+                if sight.changes_ms or sight.has_timed_fields:     # it may have to be read again
+                    held.commands = share.commands
                 put_mark(keyspace_of(self.context, share), share.key, &sight, self.header.lane)
         answer.state, answer.partitions = HELD, request.partitions
         return self.store(self.load(request.partition, self.header.lane, False), answer,
@@ -303,8 +308,7 @@ cdef class Run:
         return True
 
     cdef int release_all(self, Part held, Part part) except -1:
-        """The clock is put back to the time of the attempt, at which none of its keys had expired. Stamps go
-        on from the present."""
+        """The clock is put back to the time of the attempt. Stamps go on from the present."""
         cdef uint64_t now_ms = self.view.clock.now_ms
         cdef Share share, ended
         node = self.context.real
@@ -333,11 +337,13 @@ cdef class Run:
         look_at(self.view, share.key, &held)
         if held.lane != self.header.lane:
             reached("a held key was overwritten")
+            if commits and 0 < share.deadline_ms <= self.view.clock.now_ms:
+                replies = self.replies_without_key(share)
             log_replacement(self.view, share.key)
             return replies
         remove_mark(keyspace_of(self.context, share), share.key, &held, share.deadline_ms)
         look_at(self.view, share.key, &free)
-        if commits and held.is_marked:
+        if commits and held.is_marked and (share.has_effects or not free.is_live or free.has_timed_fields):
             replies = run_commands(self.context, share, True)
         look_at(self.view, share.key, &last)
         if last.lane == self.header.lane:
@@ -345,6 +351,13 @@ cdef class Run:
         if held.is_marked and is_same_version(free.version, last.version):
             self.unchanged = self.unchanged or {}
             self.unchanged[share.key] = as_tuple(share.version), as_tuple(last.version)
+        return replies
+
+    cdef bytes replies_without_key(self, Share share):
+        """Repeat the trial for a key that had expired by the time of the attempt."""
+        self.view.put_blind(share.key, b"", True)
+        cdef bytes replies = self.run_on_trial(share)
+        del self.view.written[share.key]
         return replies
 
     # -- for the resolver ---------------------------------------------------------------------

@@ -29,7 +29,6 @@ class Transaction:
     is_alone: bool                         # it is joined with no other
     readings: int = 0
     overwritten: int | None = None         # the last partition in which it has lost a mark
-    has_met_expiry: bool = False
 
     @property
     def holds_keys(self) -> bool:
@@ -67,20 +66,6 @@ class Group:
         """Return the transactions that have a key in one of these partitions."""
         keys = {share.key for partition in partitions for share in self.parts[partition].shares}
         return [one for one in self.transactions if not keys.isdisjoint(one.divided.keys)] if keys else []
-
-    def has_one_time(self) -> bool:
-        """Return whether no key has expired between the first look at a partition and the last."""
-        return not 0 < self.joined.changes_ms <= self.joined.time_ms
-
-    def must_wait_for_expiry(self) -> bool:
-        """Return whether to try again, so that all keys are seen at one time. That is done once, since keys
-        that expire all the time would stop every try."""
-        if self.has_one_time() or all(one.has_met_expiry for one in self.transactions):
-            return False
-        for transaction in self.transactions:
-            transaction.has_met_expiry = True
-            transaction.is_alone = True
-        return True
 
     def refusal_of_replies(self) -> Failure | None:
         """Return why the replies that the partitions have given must not stand, or None."""

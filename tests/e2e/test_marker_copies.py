@@ -7,7 +7,6 @@ from cluster.placement.keys import HINTS_FIRST
 from engine import Engine
 from engine.errors import NeedsDisk
 from resp_kv.cli.backups.points import written
-from resp_kv.cli.transfer.servers import Server
 from tests.e2e.cluster import Cluster, accepted
 from tests.e2e.dumps.fetching import dump, parsed
 from tests.e2e.server import eventually
@@ -29,11 +28,6 @@ def values_named(name):
 def send(node, database, *command):
     with node.client(db=database) as client:
         return eventually(lambda: accepted(lambda: [client.execute_command(*command)]))[0]
-
-
-def master_ports(node):
-    """A CLUSTER SLOTS of our own would make this test a cluster client, to which KEYS shows one share."""
-    return {port for (_, port), _ in Server(f"redis://127.0.0.1:{node.port}").shards(0)}
 
 
 def contents(node):
@@ -92,8 +86,6 @@ def test_dumps_backups_salvage_and_refills(node, tmp_path):
         eventually(lambda: pass_time(clock) > expired_ms + MARGIN_MS)
         for member in cluster.running():
             eventually(lambda member=member: has_shrunk(member), seconds=120)
-            # An export follows the map of slots, in which a node stays until it is declared down.
-            eventually(lambda member=member: cluster[2].port not in master_ports(member))
 
         run("export", tmp_path / "export.rdb", "--from", f"redis://{address}")
         assert parsed(tmp_path / "export.rdb")[0] == parsed(dump(first, tmp_path / "sync.rdb"))[0] == kept

@@ -17,6 +17,7 @@ from resp_kv.cli.transfer import rdb_file
 from resp_kv.cli.transfer.batches import for_each_batch, scan
 from resp_kv.cli.transfer.interrupts import Interrupted, interruptible
 from resp_kv.cli.transfer.libraries import read_libraries
+from resp_kv.cli.transfer.lost_masters import await_masters
 from resp_kv.cli.transfer.own_values import read_own_values
 from resp_kv.cli.transfer.pipeline import Pipeline
 from resp_kv.cli.transfer.servers import Server
@@ -45,6 +46,7 @@ def export(url, path, match=None):
 
 
 def export_all(source, writer, match):
+    await_masters(source)
     for code in read_libraries(source):
         writer.library(code)
     for database in source.databases():

@@ -111,10 +111,21 @@ class Server:
         """Return (address, client) of the nodes whose SCANs together show each key of the database once."""
         if not self.is_cluster or (self.is_resp_kv and is_whole(self.client_of(database))):
             return [(None, self.client_of(database))]
-        more: dict[str, Any] = {"redis_connect_func": ask_for_share} if self.is_resp_kv else {}
-        slots = self.client_of(0, **more).execute_command("CLUSTER", "SLOTS")
-        addresses = sorted({((host or b"").decode(), port) for _, _, (host, port, *_), *_ in slots})
-        return [(address, self.client_of(database, address, **more)) for address in addresses]
+        return [(address, self.shard_client(database, address)) for address in self.masters()]
+
+    def masters(self, address: Address | None = None, **more: Any) -> list[Address]:
+        """Return the masters in the map of slots of this server, or of the node at `address`."""
+        client = self.shard_client(0, address, **more)
+        try:
+            slots = client.execute_command("CLUSTER", "SLOTS")
+        finally:
+            client.connection_pool.disconnect()
+        return sorted({((host or b"").decode(), port) for _, _, (host, port, *_), *_ in slots})
+
+    def shard_client(self, database: int, address: Address | None, **more: Any) -> Any:
+        if self.is_resp_kv:
+            more["redis_connect_func"] = ask_for_share
+        return self.client_of(database, address, **more)
 
     # -- time ---------------------------------------------------------------------------------
 

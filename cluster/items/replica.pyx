@@ -141,7 +141,7 @@ cdef class IndexedReplica(Replica):
         index.must_not_wait = True
         self.writes += 1
         if row.hlc < line_hlc and not (self.trusting or is_derived) and self.is_late(
-                key, <uint32_t>len(key), there, row, line_hlc):
+                key, <uint32_t>len(key), there, row, line_hlc) and not removes_lacking(self, key, row):
             self.late += 1
             return self.store_item(index, key, stored, there, NULL, row)
         if newest_in(row) < line_hlc and not row.actor & 1 and is_covered(index.cover, row.hlc, row.actor):
@@ -310,6 +310,19 @@ cdef inline const char* in_store(const char* key, uint32_t key_bytes, char* room
     return room
 
 
+cdef bint may_lack(Replica replica, bytes key) except -1:
+    """Return whether a replica may have lost an item, or has yet to copy it."""
+    return replica.refilling[slot_of(key) >> replica.slot_shift] or (
+        replica.refilling[SLOTS] and replica.store.is_lost(stored_at(key)))
+
+
+cdef bint removes_lacking(Replica replica, bytes key, const Row* row) except -1:
+    """Return whether a version is a recent removal of an item that a refill may still bring. That is stored
+    although it looks late, since it is acknowledged, and can bring nothing back."""
+    return row.tombstone and not row.actor & 1 and (
+        row.annotation >= replica.lines[slot_of(key) >> replica.slot_shift] and may_lack(replica, key))
+
+
 cdef Version merged(bytes key, const Row* there, const Row* row, int clock_entries_max, dict cover,
                     Replica absorber=None):
     """Return the merge of two versions of an item, or None if that is the first. Siblings under the `cover`
@@ -320,10 +333,8 @@ cdef Version merged(bytes key, const Row* there, const Row* row, int clock_entri
     cdef State stored = state_of(there), present = stored, incoming = state_of(row)
     if absorber is not None:
         partition = slot_of(key) >> absorber.slot_shift
-        is_refilling = absorber.refilling[partition] or (
-            absorber.refilling[SLOTS] and absorber.store.is_lost(stored_at(key)))
         present, incoming = credible(
-            stored, incoming, is_refilling, absorber.trusting, absorber.lines[partition])
+            stored, incoming, may_lack(absorber, key), absorber.trusting, absorber.lines[partition])
     cdef State state = prune(merge(present, incoming), clock_entries_max)
     if max(len(state.siblings), len(present.siblings), len(incoming.siblings)) > 1 and (
             not is_covered(cover, state.siblings[0].hlc, state.siblings[0].actor)):

@@ -40,7 +40,9 @@ written until its time has come. What lies there since a clock was wrong stays a
 whoever writes the key is told (OLDER) how far ahead it is.
 
 **In a lost range** of its store the replica is refilling, too (cluster/mending). The entry behind the last
-partition in `refilling` says whether there is any, so that all other times cost no look at the store.
+partition in `refilling` says whether there is any, so that all other times cost no look at the store. An
+annotation of a lost version below the line is refused: to store it could bring back what was purged, and to
+answer OLDER would count as an acknowledgement.
 
 Every write sets the bit of its Merkle leaf, which is all that anti-entropy costs a write.
 """
@@ -145,7 +147,7 @@ cdef class Replica(ChangedKeys):
 
     cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row, bint is_awaited) except -1:
         """TAKEN, OLDER or COLD; also UNSEEN or STAGED if it `is_awaited`. Raises FromTheFuture, WriteRefused,
-        DamagedStore, DamagedState."""
+        Refilling, DamagedStore, DamagedState."""
         cdef Row there
         cdef int answer
         if not self.clock.believes(newest_in(row)):
@@ -167,6 +169,7 @@ cdef class Replica(ChangedKeys):
             if answer == PENDING:
                 return COLD
             if self.is_late(key, key_bytes, &there if answer == FOUND else NULL, row, line_hlc):
+                check_not_lost(self, key, key_bytes, row)
                 self.writes += 1
                 self.late += 1
                 self.newest_hlc = line_hlc
@@ -318,6 +321,8 @@ cdef class Replica(ChangedKeys):
             while self.look(
                     change.key, change.key_bytes, change.row.hlc, change.row.actor, &there) == PENDING:
                 self.store.load()
+        for change in changes[:count if self.refilling[SLOTS] else 0]:
+            check_not_lost(self, change.key, change.key_bytes, &change.row)
         self.store.set_aside(records * count, size)            # a full disk takes all of them or none
         for change in changes[:count]:
             while (applied := self.apply(change.key, change.key_bytes, &change.row, False)) == COLD:
@@ -591,6 +596,25 @@ cdef inline bint lacks(Replica replica, const char* key, uint32_t key_bytes) exc
     """Return whether a replica may have lost versions of a key."""
     return replica.refilling[slot_of(key) >> replica.slot_shift] or (
         replica.refilling[SLOTS] and replica.store.is_lost(key[:key_bytes]))
+
+
+cdef int check_not_lost(Replica replica, const char* key, uint32_t key_bytes, const Row* row) except -1:
+    """Raise Refilling if a write annotates a version below the line that a damaged block may have held."""
+    cdef uint64_t line_hlc = replica.lines[slot_of(key) >> replica.slot_shift]
+    cdef Digested incoming
+    cdef Row there
+    cdef int answer
+    if not replica.refilling[SLOTS] or replica.absorbing or row.hlc >= line_hlc or (
+            is_item_database(<uint8_t>key[DATABASE_AT])):
+        return 0
+    digest_row(key, key_bytes, row, line_hlc, &incoming)
+    if incoming.newest_hlc < line_hlc or not replica.store.is_lost(key[:key_bytes], row.hlc):
+        return 0
+    while (answer := replica.store.read(key, key_bytes, &there)) == PENDING:
+        replica.store.load()
+    if not knows(&there if answer == FOUND else NULL, row):
+        raise Refilling(LOST_KEY)
+    return 0
 
 
 cdef bint restores(const Row* row, const Row* there, uint64_t now_ms) except -1:

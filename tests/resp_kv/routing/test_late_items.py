@@ -4,7 +4,7 @@ import pytest
 
 from cluster.items.layout import item_key, prefix_of, stored_at
 from cluster.placement.keys import stored_key
-from tests.resp_kv.large import indexes
+from tests.resp_kv.large import indexes, repair
 from tests.resp_kv.replicated import nodes
 from tests.resp_kv.routing.test_two_sides import cut
 
@@ -51,3 +51,17 @@ def test_its_own_writes_leave_a_node_its_copy(nodes, level):
     for command in ("SADD s a", "SREM s 1", "EXPIRE s 100", "SCARD s"):
         client.pipeline(command)
     assert copy is not None and index.watcher is copy
+
+
+@pytest.mark.parametrize("is_refilling", [True, False])
+def test_only_a_replica_that_may_still_be_brought_an_old_item_keeps_its_removal(nodes, is_refilling):
+    nodes.clients[0].run("SADD", "s", *range(100))
+    repair(nodes, 2)
+    prefix = prefix_of(STORED, nodes.state(0, b"s").head)
+    nodes.clients[0].run("SREM", "s", 1)
+    removal = nodes[0].store.fetch_version(stored_at(item_key(prefix, b"1")))
+    lacking, replica = item_key(prefix, b"lacking"), nodes[2].coordinator.replica
+    replica.set_refilling(0, is_refilling)
+    replica.apply_all([removal.under(lacking)])
+    assert removal.tombstone
+    assert (nodes[2].store.fetch_version(stored_at(lacking)) is not None) == is_refilling

@@ -23,6 +23,7 @@ from cluster.storage.missed_writes cimport missed_in, range_key, range_start
 from cluster.versions.fields cimport Dot
 from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR
+from cluster.versions.sibling cimport Sibling
 from cluster.versions.state cimport State, winner
 from cluster.versions.version cimport Version
 from libc.stdint cimport UINT64_MAX, uint64_t
@@ -94,6 +95,24 @@ def rests_on_later_write(View view, bytes key, uint64_t above_hlc):
             return horizon.actor != 0 and horizon.actor != UINT64_MAX      # or else a change of type
         horizon = range_start(missed.value, horizon.hlc)
     return False
+
+
+def yield_to_same_node(View view, bytes key, uint64_t hlc, uint64_t actor):
+    """Return whether a stored key holds a later plain write of the node that gave this dot. Raises NeedsDisk.
+
+    One clock gave both stamps, so the later write was not acknowledged before the other began, and may stand
+    in its place. It is then logged as seen, because its own level may be below a majority. That happens only
+    at the level of the log, and while no disk is full, so the result is False otherwise."""
+    if view.leader is None or (<Execution>view.execution).levels.write != view.leader.level:
+        return False
+    if view.leader.log.slots.store.is_full or view.leader.log.slots.has_full_peers:
+        return False
+    cdef Sibling later = winner(view.state(key))
+    if later is None or later.actor != actor or later.hlc <= hlc or not rests_on_later_write(view, key, hlc):
+        return False
+    view.seen_writes = view.seen_writes or {}
+    view.seen_writes[key] = later.hlc, later.actor
+    return True
 
 
 cdef bint is_staged_without_range(View view, bytes key, Dot horizon) except -1:

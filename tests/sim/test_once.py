@@ -48,12 +48,13 @@ def around_another_set(world):
 
 
 def superseded_without_a_lease(world):
+    """The later SET is another node's, so it looks like an earlier one from a clock that is ahead."""
     world.hold(lambda source, target, kind: source == 0 and kind == "W")
     write = world.begin("SET", 0)
     world.wait_until(lambda: world.held)
     assert world.ask("GET", 0).shown == write.value
     world.hold()
-    world.ask("SET", 0)
+    world.ask("SET", 3)
     world.release()
     world.finish(write)
 

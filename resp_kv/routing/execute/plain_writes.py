@@ -12,7 +12,13 @@ from struct import Struct
 from struct import error as StructError
 from typing import Any, NamedTuple
 
-from cluster.atomic.seen_writes import may_be_forgotten, receipt_of, rests_on_later_write, was_seen
+from cluster.atomic.seen_writes import (
+    may_be_forgotten,
+    receipt_of,
+    rests_on_later_write,
+    was_seen,
+    yield_to_same_node,
+)
 from cluster.atomic.task import Levels
 from cluster.bus.wire import STRICT, BadFrame
 from cluster.errors import StoreError
@@ -73,6 +79,8 @@ class PlainWriteJob(Job):
         key, write = self.stored[0], self.write
         view.passes_marks = True           # as it would have without the log
         if was_seen(view, key, write.hlc, write.actor) or rests_on_later_write(view, key, write.yields_above):
+            return OK
+        if write.flags & Flag.IN_DOUBT and yield_to_same_node(view, key, write.hlc, write.actor):
             return OK
         if write.flags & Flag.IN_DOUBT and may_be_forgotten(view, write.hlc):
             raise StoreError(TOO_OLD)

@@ -82,7 +82,7 @@ def test_other_clients_do_not_wait_for_this_one(nodes):
     nodes.holding.clear()
     assert other.run("SET", "a", "5") == b"OK"
     nodes.let_go()
-    assert parsed(one.output()) == [b"OK", 2]                # stamped again, past the other SET
+    assert parsed(one.output()) == [b"OK", 6]                # the later SET has replaced the first
 
 
 @pytest.mark.slow

@@ -80,7 +80,8 @@ class Delegated(Honest):
 
 class AlwaysAnew(Honest):
     def running(self):
-        return patch.multiple(plain_writes, was_seen=lambda *_: False, rests_on_later_write=lambda *_: False)
+        return patch.multiple(plain_writes, was_seen=lambda *_: False, rests_on_later_write=lambda *_: False,
+                              yield_to_same_node=lambda *_: False)
 
 
 class SeenNotLogged(Honest):

@@ -124,3 +124,22 @@ def test_a_leader_that_has_completed_no_entry_waits_for_no_other_candidate(searc
 def test_a_write_asks_a_leader_that_has_completed_no_entry_again_as_soon_as_that_wants(search):
     """The coordinator's own replica has named the leader before, which sets a longer wait."""
     search.reach(SCENARIOS["mates"], marks("a replica shortens the wait of a write"), 281856286)
+
+
+@pytest.mark.parametrize("level", ["QUORUM", "ALL", "ONE"])
+def test_a_superseded_set_yields_to_a_later_one_of_its_own_node(level):
+    """The case of the seed 612879562."""
+    def script(world):
+        world.hold(lambda source, target, kind: source == 0 and kind == "W")
+        write = world.begin("SET", 0)
+        world.wait_until(lambda: world.held)
+        assert world.ask("GET", 0).shown == write.value
+        world.hold()
+        later = world.ask("SET", 0, level)
+        for node in 1, 2:
+            world.wait_for_copy(later, node)
+        world.release()
+        assert world.finish(write).stamps.was_superseded and not write.stamps.restamps
+        assert world.ask("GET", 1).shown == later.value
+
+    ScriptedWorld(script).run()

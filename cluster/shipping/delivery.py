@@ -123,6 +123,7 @@ class Delivery:
         self.part.tree.make_dirty()
         self.replica.old_arrivals.add(self.part.partition)
         self.progress.note_ingested(sifted)
+        self.shipping.on_ingested(self.part.partition)
         if not self.part.refilling:        # it answers reads, and acknowledges what it finds in the tables
             self.shipment.make_durable()
         while not self.shipment.is_durable():

@@ -61,6 +61,7 @@ class Shipping:
         self.carrier: Carrier | None = None
         self.tables: Tables | None = None
         self.cluster_version = 0
+        self.on_ingested: Callable[[int], None] = lambda partition: None
         self.table_bytes_min, self.behind_bytes_min = TABLE_BYTES_MIN, BEHIND_BYTES_MIN
         self.full_parcel_bytes = FULL_PARCEL_BYTES
         self.copies: list[Copy] = []

@@ -107,7 +107,7 @@ class LocalMember:
         self.retirement = self.register(Retirement(self))
         self.register(LogUse(self))
         self.register(Blocking(self.blocked))
-        self.open_transactions = self.register(OpenTransactions(self.router))
+        self.open_transactions = self.register(OpenTransactions(self))
         node.user_sharing = self.register(UserSharing(self))
 
     def register(self, protocol: Registered) -> Registered:

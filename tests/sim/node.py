@@ -21,6 +21,7 @@ from cluster.node import ClusterNode, Options
 from cluster.placement.keys import HINTS_FIRST
 from cluster.repair.anti_entropy import Options as RepairOptions
 from cluster.repair.watermarks import note_lost_disk
+from cluster.storage.part_search import PartSearch
 from cluster.topology.voter import FILE as VOTES
 from cluster.versions.hlc import Clock
 from engine.errors import DamagedFile, DiskFull
@@ -172,7 +173,10 @@ class Node(Environment, membership.Events):
     def finish_walk(self, work, walk, done):
         work.run()
         work.close()
-        self.after(self.random.uniform(0.1, WALK_MS), self.deliver, done, walk)
+        if isinstance(walk, PartSearch) and not walk.found:    # runs without such parts keep their histories
+            done(walk)
+        else:
+            self.after(self.random.uniform(0.1, WALK_MS), self.deliver, done, walk)
 
     def send_gossip(self, address, payload):
         self.world.network.gossip(self, self.world.numbers[address], payload)

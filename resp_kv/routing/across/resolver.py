@@ -4,16 +4,17 @@ Each replica knows its open parts (cluster/storage/changed_keys.pyx), and a lead
 waited for. When either lasts longer than usual:
 
     1. INSPECT the part at its leader, since this replica may be behind
-    2. ask the attempt's node whether that still runs, and leave it alone if so
+    2. ask the attempt's node whether that still runs, and wait while it does
     3. ABORT at the home, which answers with the outcome that it has
     4. COMMIT or ABORT everywhere, and CLOSE a committed home once all have answered
 
-No time-out decides anything but when to ask the home. Several nodes may do all this at once.
+No time-out decides anything but when to ask the home. Several nodes may do all this at once. Each asks
+once for an attempt, however many of its parts it has.
 
     question := "&" | lane u64 | number u64                                              (little-endian)
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from struct import Struct
 from typing import Any
 
@@ -53,6 +54,7 @@ class Resolver:
         self.open_parts: dict[bytes, tuple[int, int]] = router.coordinator.replica.open_parts
         self.seen: dict[bytes, tuple[int, int]] = {}       # open part -> its stamp, and since when it waits
         self.inspected: set[tuple[int, int]] = set()       # lanes and partitions
+        self.awaited: set[int] = set()                     # the lanes whose outcome it asks for
         self.resolved: set[tuple[int, int]] = set()        # lanes and numbers
         router.locks.mark_waits.on_overdue = self.meet_mark
 
@@ -68,23 +70,33 @@ class Resolver:
         now_ms, earlier = self.env.monotonic_ms, self.seen
         patience_ms = {State.HELD.value: self.env.timers.anywhere(timers.HELD_KEY),
                        State.COMMITTED.value: self.env.timers.anywhere(timers.OPEN_DECISION)}
-        due: list[bytes] = []
+        due: dict[object, bytes] = {}          # one held part of each lane, and all decisions
         self.seen = {}
-        for key, (hlc, state) in self.open_parts.items():
+        for key, (hlc, state) in list(self.open_parts.items()):
             seen = earlier.get(key)
             if seen is None or seen[0] != hlc:
                 seen = hlc, now_ms
-            elif (late_ms := now_ms - seen[1] - patience_ms[state]) >= 0 and (
-                    len(due) < INSPECTIONS_MAX and self.has_turn(key, late_ms)):
-                seen = hlc, now_ms
-                due.append(key)
+            elif (late_ms := now_ms - seen[1] - patience_ms[state]) >= 0 and len(due) < INSPECTIONS_MAX:
+                plan = self.roster.plan_for(key)
+                name = lane_of(key) if state == State.HELD else key
+                if plan.mine < 0:
+                    del self.open_parts[key]
+                elif name not in due and name not in self.awaited and self.has_turn(plan, late_ms):
+                    seen = hlc, now_ms
+                    due[name] = key
             self.seen[key] = seen
-        for key in due:
+        for key in due.values():
             Driver(self.sweep(key)).go_on()
 
-    def has_turn(self, key: bytes, late_ms: int) -> bool:
-        return bool(self.roster.responsive(self.roster.plan_for(key), QUORUM) == self.roster.me
-                    or late_ms >= self.env.timers.anywhere(timers.PART_TURN))
+    def has_turn(self, plan: Any, late_ms: int) -> bool:
+        return bool((self.roster.responsive(plan, QUORUM) == self.roster.me
+                     or late_ms >= self.env.timers.anywhere(timers.PART_TURN))
+                    and self.router.coordinator.logs.has_majority(plan, QUORUM))
+
+    def held_parts(self, lane: int) -> set[tuple[int, int]]:
+        """Return the partitions in which this replica has a held part of a lane, each with its stamp."""
+        return {(self.roster.plan_for(key).partition, hlc) for key, (hlc, state) in self.open_parts.items()
+                if state == State.HELD and lane_of(key) == lane}
 
     def sweep(self, key: bytes) -> Steps:
         noted = self.open_parts.get(key)
@@ -94,6 +106,8 @@ class Resolver:
 
     def meet_mark(self, key: bytes, lane: int) -> None:
         """Commands have waited long for the mark of a stored key."""
+        if lane in self.awaited:
+            return
         db = [keyspace.database for keyspace in self.router.node.keyspaces].index(key[DATABASE_AT])
         Driver(self.inspect(lane, new_part(self.roster.plan_for(key).partition, [Share(key, db)]))).go_on()
 
@@ -114,28 +128,53 @@ class Resolver:
         try:
             yield (look := self.new_round(Step.INSPECT, header, [request]))
             part = look.answers.get(request.partition)
-            if part is not None and is_open(part):
+            if part is not None and part.state == State.HELD:
                 yield from self.resolve(part)
+            elif part is not None and is_open(part):
+                yield (question := Question(self.router, self.scheduler, part.header))
+                if not question.is_running:
+                    yield from self.finish_all(part.header, part)
         finally:
             self.inspected.remove((lane, request.partition))
         return part
 
     def resolve(self, part: Part) -> Steps:
+        """A home that was never held does not know the other partitions."""
         header = part.header
-        if part.state == State.HELD:
-            yield (question := Question(self.router, self.scheduler, header))
-            if question.is_running:
-                return
-        yield (decision := self.new_round(Step.ABORT, header, [new_part(header.home, [])]))
-        home = decision.answers.get(header.home)
-        if home is None or home.verdict == Verdict.UNKNOWN:
+        if header.lane in self.awaited:
             return
-        if part.partition != header.home:
+        self.awaited.add(header.lane)
+        try:
+            home = yield from self.await_outcome(header)
+        finally:
+            self.awaited.remove(header.lane)
+        if home is None:
+            return
+        if not home.partitions:
+            held = {partition for partition, _ in self.held_parts(header.lane)}
+            yield self.finish(header, home, sorted({part.partition, *held} - {header.home}))
+        elif (header.lane, header.number) in self.resolved:
             yield self.finish(header, home, [part.partition])
-        if (header.lane, header.number) not in self.resolved:
+        else:
             yield from self.finish_all(header, home)
 
+    def await_outcome(self, header: Header) -> Generator[Any, None, Part | None]:
+        """Return the home's part once it has an outcome, or None if this node's parts end before."""
+        held = self.held_parts(header.lane)
+        while True:
+            yield (question := Question(self.router, self.scheduler, header))
+            if not question.is_running:
+                yield (decision := self.new_round(Step.ABORT, header, [new_part(header.home, [])]))
+                home = decision.answers.get(header.home)
+                if home is not None and home.verdict != Verdict.UNKNOWN:
+                    return home
+            yield Pause(self.env, self.env.timers.anywhere(timers.HELD_KEY))
+            if held.isdisjoint(self.held_parts(header.lane)):
+                return None
+
     def finish_all(self, header: Header, home: Part) -> Steps:
+        if (header.lane, header.number) in self.resolved:
+            return
         self.resolved.add((header.lane, header.number))
         try:
             yield (finishing := self.finish(header, home, home.partitions))
@@ -150,6 +189,15 @@ class Resolver:
         for request in requests:
             request.time_ms = home.time_ms
         return self.new_round(Step.ABORT if home.state == State.ABORTED else Step.COMMIT, header, requests)
+
+
+class Pause:
+    def __init__(self, env: Any, delay_ms: int) -> None:
+        self.env = env
+        self.delay_ms = delay_ms
+
+    def start(self, then: Callable[[], object]) -> None:
+        self.env.call_later(self.delay_ms, then)
 
 
 class Question:

@@ -28,6 +28,7 @@ from cluster.quorum.levels import SERIAL, BadLevel, implies, text_of
 from cluster.versions.causal import LateContext
 from cluster.versions.editing cimport Edit, edited_head
 from cluster.versions.head import has_fields_ended, is_field_due, key_deadline_ms, summary_of
+from cluster.versions.expiry cimport deadline_or_never, has_passed
 from cluster.versions.head cimport is_head, live_items, packed_bytes
 from cluster.versions.joining import dead_at, over_text, under, with_summary
 from cluster.versions.joining cimport change, delete, expire, join
@@ -214,7 +215,7 @@ cdef class KeyspaceView(Database):
         sibling = winner(state)
         if sibling is None:
             return None
-        expired = 0 < sibling.deadline_ms <= self.view.clock.now_ms
+        expired = has_passed(sibling.expiry, self.view.clock.now_ms)
         due = may_have_summary(state.head) and is_field_due(state.head, self.view.clock.now_ms)
         return (sibling.hlc, sibling.actor, due + sibling.annotation, expired)
 
@@ -588,7 +589,7 @@ cdef bytes write_packed(View view, bytes stored, uint8_t tag, const Row* before,
         return None
     cdef Version version = Version.__new__(Version)
     version.key, version.value, version.tombstone = stored, head, row.tombstone
-    version.hlc, version.actor, version.deadline_ms = row.hlc, row.actor, row.deadline_ms
+    version.hlc, version.actor, version.expiry = row.hlc, row.actor, row.expiry
     view.write_record(version)
     return head
 
@@ -620,7 +621,7 @@ cdef bint is_retimed(View view, bytes stored, uint64_t deadline_ms) except -1:
     cdef Row row
     if view.leader is None or view.find(stored, &row) != FOUND:
         return False
-    if row.tombstone or 0 < row.deadline_ms <= view.clock.now_ms:
+    if row.tombstone or has_passed(row.expiry, view.clock.now_ms):
         return False
     cdef bint is_own = type(view.written.get(stored)) is Version and not row.annotation
     if row.actor & 1 and not is_own:
@@ -631,7 +632,7 @@ cdef bint is_retimed(View view, bytes stored, uint64_t deadline_ms) except -1:
             return False
     else:
         view.clock.follow(row.annotation)
-        version.deadline_ms, version.annotation = deadline_ms, 0 if is_own else view.stamp()
+        version.expiry.word, version.annotation = deadline_ms, 0 if is_own else view.stamp()
         if version.annotation < row.annotation:
             return False
     view.valued[stored] = True
@@ -641,7 +642,9 @@ cdef bint is_retimed(View view, bytes stored, uint64_t deadline_ms) except -1:
 
 cdef uint64_t deadline_of(State state) except? 0:
     """Of a live key, as TTL shows it."""
-    return key_deadline_ms(state.head) if may_have_summary(state.head) else winner(state).deadline_ms
+    if may_have_summary(state.head):
+        return key_deadline_ms(state.head)
+    return deadline_or_never(winner(state).expiry)
 
 
 cdef KeyspaceView keyspace_view(View view, Database local):

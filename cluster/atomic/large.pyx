@@ -25,6 +25,7 @@ from cluster.items.layout cimport prefix_of, witness_for
 from cluster.items.replica cimport IndexedReplica
 from cluster.items.writes cimport ItemWrites
 from cluster.placement.keys cimport PLACE_BYTES, unit_of
+from cluster.versions.expiry cimport has_expiry
 from cluster.versions.head cimport Origin, cover_at, exists, live_items
 from cluster.versions.joining cimport (
     begun, delete, expire, item_cover, join, spread, with_checksum, with_items, without_items)
@@ -273,7 +274,7 @@ cdef class LargeCollections:
             draft.copy.keep()
         else:
             draft.copy.value = None
-        if head.deadline_ms:
+        if has_expiry(head.expiry):
             head = under(head, cover_at(head, now_ms))
         head = with_items(head, hlc, actor)
         if len(value) == 0 and head.tag != c"x":

@@ -20,6 +20,7 @@ from cluster.items.replica cimport IndexedReplica
 from cluster.items.working cimport WorkingCopy
 from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, SLOTS, encode_key
 from cluster.storage.store cimport FOUND, PENDING
+from cluster.versions.expiry cimport has_passed
 from cluster.versions.head cimport Head, is_head, is_spread, items_in, read_head
 from cluster.versions.joining cimport item_cover
 from cluster.versions.row cimport Row
@@ -129,7 +130,7 @@ cdef class IndexedValue:
         """Return the value, or None if the index has other items than the head, or the deadline has come."""
         cdef ItemIndex index = self.index
         if index.checksum != self.head.checksum or index.cursor is not None or index.is_damaged or (
-                0 < self.head.deadline_ms <= now_ms):
+                has_passed(self.head.expiry, now_ms)):
             return None
         index.must_not_wait, index.is_used, index.used_ms = False, True, now_ms
         if self.value is None:

@@ -20,7 +20,7 @@ from cluster.placement.keys cimport PREFIX_BYTES
 from cluster.storage.hidden_keys cimport ALIAS_ORIGIN, hidden_key
 from cluster.storage.replica cimport slot_of
 from cluster.storage.store cimport FOUND, PENDING
-from cluster.versions.expiry cimport is_mark, lane_in, mark_of
+from cluster.versions.expiry cimport Expiry, deadline_or_never, expiry_from, is_mark, lane_in, mark_of
 from cluster.versions.fields cimport Input, text_digest
 from cluster.versions.head cimport Head, is_head, is_timed
 from cluster.versions.hlc cimport LOGICAL_BITS
@@ -62,14 +62,14 @@ cdef int look_at(View view, bytes key, Sight* sight) except -1:
     view.valued[key] = True
     if not is_found:
         return 0
-    sight.lane, sight.is_collection = lane_in(row.deadline_ms), is_head(&row)
+    sight.lane, sight.is_collection = lane_in(row.expiry), is_head(&row)
     if sight.is_collection:
-        shown = Unwrapped(NULL, 0, row.hlc, row.actor, row.deadline_ms, 0, row.tombstone)
+        shown = Unwrapped(NULL, 0, row.hlc, row.actor, row.expiry, 0, row.tombstone)
     else:
         unwrap(&row, &shown)
     sight.version = VersionName(shown.hlc, shown.actor, shown.annotation)
-    sight.is_marked = is_mark(shown.deadline_ms)
-    sight.deadline_ms = 0 if sight.is_marked else shown.deadline_ms
+    sight.is_marked = is_mark(shown.expiry)
+    sight.deadline_ms = deadline_or_never(shown.expiry)
     sight.is_live = not (shown.tombstone or 0 < sight.deadline_ms <= view.clock.now_ms)
     sight.changes_ms = sight.deadline_ms if sight.is_live else 0
     if sight.is_live and not sight.is_marked and sight.is_collection and is_summarized(&row):
@@ -96,17 +96,17 @@ cdef int put_mark(KeyspaceView keyspace, bytes key, const Sight* sight, uint64_t
         return retime_collection(keyspace, key, mark_of(lane))
     if sight.is_live or has_older_value(view, key):
         return retime_string(view, key, 0, mark_of(lane))
-    return view.overwrite(key, b"", True, mark_of(lane), False)
+    return view.overwrite(key, b"", True, mark_of(lane).word, False)
 
 
 cdef int remove_mark(KeyspaceView keyspace, bytes key, const Sight* sight, uint64_t deadline_ms) except -1:
     """Give the marked version its own deadline back."""
     cdef View view = keyspace.view
     if sight.is_collection:
-        retime_collection(keyspace, key, deadline_ms)
+        retime_collection(keyspace, key, expiry_from(deadline_ms))
         return keep_deadline(keyspace, key, deadline_ms)
     if sight.is_live or not sight.is_marked or has_older_value(view, key):
-        return retime_string(view, key, sight.lane, deadline_ms)
+        return retime_string(view, key, sight.lane, expiry_from(deadline_ms))
     return view.overwrite(key, b"", True, 0, False)
 
 
@@ -116,9 +116,10 @@ cdef int keep_deadline(KeyspaceView keyspace, bytes key, uint64_t deadline_ms) e
     if not 0 < deadline_ms <= keyspace.view.clock.last >> LOGICAL_BITS:
         return 0
     cdef Head head = keyspace.view.state(key).head
-    if head is not None and is_timed(head, head.cover) and head.deadline_ms > keyspace.view.clock.now_ms and (
-            not key_deadline_ms(head)):
-        retime_collection(keyspace, key, max(head.deadline_ms, (keyspace.view.stamp() >> LOGICAL_BITS) + 1))
+    if head is not None and is_timed(head, head.cover) and (
+            deadline_or_never(head.expiry) > keyspace.view.clock.now_ms and not key_deadline_ms(head)):
+        retime_collection(keyspace, key, expiry_from(
+            max(deadline_or_never(head.expiry), (keyspace.view.stamp() >> LOGICAL_BITS) + 1)))
     return 0
 
 
@@ -151,11 +152,11 @@ cdef bint has_older_value(View view, bytes key) except -1:
     return any([one.live(view.clock.now_ms) for one in view.state(key).siblings[1:]])
 
 
-cdef int retime_collection(KeyspaceView keyspace, bytes key, uint64_t expiry) except -1:
-    return keyspace.set_deadline(<char*>key + PREFIX_BYTES, len(key) - PREFIX_BYTES, expiry)
+cdef int retime_collection(KeyspaceView keyspace, bytes key, Expiry expiry) except -1:
+    return keyspace.set_deadline(<char*>key + PREFIX_BYTES, len(key) - PREFIX_BYTES, expiry.word)
 
 
-cdef int retime_string(View view, bytes key, uint64_t lane, uint64_t expiry) except -1:
+cdef int retime_string(View view, bytes key, uint64_t lane, Expiry expiry) except -1:
     """Annotate the sibling that has the mark of a lane, or with lane 0 the newest. One that has expired
     becomes a marker, since it must not live again under a mark."""
     cdef Row row
@@ -163,11 +164,11 @@ cdef int retime_string(View view, bytes key, uint64_t lane, uint64_t expiry) exc
     find(view, key, &row)
     if not row.actor & 1 and row.annotation <= view.clock.last:
         version = version_from(key, &row)
-        version.deadline_ms, version.annotation = expiry, view.stamp()
+        version.expiry, version.annotation = expiry, view.stamp()
         return view.write_record(version)
     cdef State state = view.state(key), retimed = State.__new__(State)
     cdef list siblings = list(state.siblings)
-    cdef Py_ssize_t at = [lane_in(one.deadline_ms) for one in siblings].index(lane)
+    cdef Py_ssize_t at = [lane_in((<Sibling>one).expiry) for one in siblings].index(lane)
     cdef Sibling old = siblings[at], new
     cdef bint is_dead = not old.live(view.clock.now_ms)
     observe_annotations(view.clock, state)

@@ -227,5 +227,5 @@ cdef State state_in(request):
     """The State that a read gave."""
     if not request.found:
         return state_of_nothing()
-    return from_record(request.hlc, request.actor, request.deadline_ms, request.annotation,
+    return from_record(request.hlc, request.actor, request.expiry_word, request.annotation,
                        request.tombstone, request.value)

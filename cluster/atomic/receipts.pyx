@@ -81,7 +81,7 @@ cdef int write(View view, bytes key, uint64_t number, bytes outcome) except -1:
     put_big_endian(text, number, NUMBER_BYTES)
     receipt.key, receipt.value = key, (<char*>text)[:NUMBER_BYTES] + outcome
     receipt.hlc, receipt.actor = view.stamp_blind(key), view.actor
-    receipt.deadline_ms = view.clock.now_ms + RECEIPT_MS
+    receipt.expiry.word = view.clock.now_ms + RECEIPT_MS
     view.written[key] = receipt
     return 0
 

@@ -28,7 +28,7 @@ class Renewal(Sink):
     def finished(self, request):
         state = self.states.pop(request.key)
         if not request.succeeded or (request.found and state != merge(state, from_record(
-                request.hlc, request.actor, request.deadline_ms, request.annotation, request.tombstone,
+                request.hlc, request.actor, request.expiry_word, request.annotation, request.tombstone,
                 request.value))):
             self.holds = False
         if not self.states:

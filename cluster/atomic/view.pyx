@@ -39,13 +39,13 @@ from cluster.storage.flush_records cimport flush_key, flushed_database
 from cluster.storage.missed_writes cimport horizon_in, missed_in, missed_range, with_write_kept
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, Store
 from cluster.versions.causal import observe, observe_annotations, observe_state
-from cluster.versions.expiry cimport is_held, is_mark, lane_in
+from cluster.versions.expiry cimport expiry_from, is_mark, lane_in
 from cluster.versions.fields cimport Dot, below
 from cluster.versions.head cimport exists, is_head, items_in, packed_bytes
 from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.joining import over_text
 from cluster.versions.rewriting cimport rewrite
-from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, newest_in
+from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, is_held, newest_in
 from cluster.versions.sibling cimport Sibling, Unwrapped, make_sibling
 from cluster.versions.state import overruled
 from cluster.versions.state cimport (
@@ -614,7 +614,7 @@ cdef class View:
         cdef Version version = Version.__new__(Version)
         cdef State state
         version.key, version.value, version.tombstone = key, value, tombstone
-        version.deadline_ms = deadline_ms
+        version.expiry.word = deadline_ms
         has_value = self.valued.get(key)
         if has_value is None or (tombstone and not has_value):     # DEL itself looks whether the key exists
             self.note_overwrite(key)
@@ -671,7 +671,8 @@ cdef class View:
         elif actor & 1:
             self.written[key] = timed = State.__new__(State)
             (<State>timed).seen = state.seen
-            (<State>timed).siblings = make_sibling(hlc, actor, own.value, False, deadline_ms, 0, own.count),
+            (<State>timed).siblings = make_sibling(
+                hlc, actor, own.value, False, expiry_from(deadline_ms), 0, own.count),
         else:
             self.written[key] = blind(hlc, actor, own.value, False, deadline_ms)
 
@@ -723,8 +724,8 @@ cdef class View:
 cdef inline uint64_t lane_of(State state) except? 0:
     """Return the lane of the transaction that holds a key, or 0."""
     for sibling in state.siblings:
-        if is_mark((<Sibling>sibling).deadline_ms):
-            return lane_in((<Sibling>sibling).deadline_ms)
+        if is_mark((<Sibling>sibling).expiry):
+            return lane_in((<Sibling>sibling).expiry)
     return 0
 
 
@@ -835,7 +836,7 @@ cdef Py_ssize_t bytes_written(View view) except -1:
 
 cdef tuple fingerprint(record):
     """Return what tells a Version, or the result of a read, from other records of its key."""
-    return record.hlc, record.actor, record.deadline_ms, record.tombstone, hash(record.value)
+    return record.hlc, record.actor, record.expiry_word, record.tombstone, hash(record.value)
 
 
 cdef int lend_state(View view, bytes key, State state, Row* row) except -1:
@@ -889,7 +890,7 @@ cpdef Version version_of(bytes key, State state):
     cdef Row row
     version.key, version.value = key, record_of(state, &row)
     version.hlc, version.actor, version.tombstone = row.hlc, row.actor, row.tombstone
-    version.deadline_ms, version.annotation = row.deadline_ms, row.annotation
+    version.expiry, version.annotation = row.expiry, row.annotation
     return version
 
 

@@ -235,7 +235,7 @@ cdef void row_in(const Frame* frame, Row* row) noexcept:
     """The version that a WRITE or VERSION frame carries; `row` borrows from the frame."""
     row.value, row.value_bytes = frame.body, <uint32_t>frame.body_bytes
     row.hlc, row.actor = frame.header.hlc, frame.header.actor
-    row.deadline_ms, row.annotation = frame.header.deadline_ms, frame.header.annotation
+    row.expiry.word, row.annotation = frame.header.deadline_ms, frame.header.annotation
     row.tombstone = frame.header.flags & TOMBSTONE != 0
 
 
@@ -355,7 +355,7 @@ cdef char* put_version(char* at, Version version, uint32_t since) except NULL:
     zero(&header)
     header.since = since
     header.hlc, header.actor = version.hlc, version.actor
-    header.deadline_ms, header.annotation = version.deadline_ms, version.annotation
+    header.deadline_ms, header.annotation = version.expiry.word, version.annotation
     header.flags = QUIET | (TOMBSTONE if version.tombstone else 0)
     return put_frame(at, WRITE, &header, PyBytes_AS_STRING(version.key), PyBytes_GET_SIZE(version.key),
                      PyBytes_AS_STRING(version.value), PyBytes_GET_SIZE(version.value))

@@ -159,7 +159,7 @@ cdef class Slots:
             return self.write_parts(slot, body)
         row.value, row.value_bytes = PyBytes_AS_STRING(body), <uint32_t>PyBytes_GET_SIZE(body)
         row.hlc, row.actor, row.tombstone = max(self.table[slot].stamp + 1, self.clock.last), 0, False
-        row.deadline_ms = row.annotation = 0
+        row.expiry.word = row.annotation = 0
         if 0 < self.store.patched_bytes_min <= row.value_bytes:
             write_quoting(self.store, <const char*>key, &row, body)
         else:

@@ -17,6 +17,7 @@ nothing of patches. If a base is different, or not in memory, the follower answe
 from cluster.commits.entries cimport BodyWriter, EntryHead, new_writer, open_body, take_entry
 from cluster.placement.keys cimport is_stored_key
 from cluster.storage.store cimport FOUND, Quotation
+from cluster.versions.expiry cimport has_expiry
 from cluster.versions.fields cimport Dot, Input, pass_text, put_dot, put_number, take_dot, take_number
 from cluster.versions.parcels cimport Change, reserve, unpack
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
@@ -130,7 +131,7 @@ cdef bint rebuild_value(Replica replica, dict bases, Span key, Input patch, char
             return False
     except StoreError:
         return False
-    if base.tombstone and base.deadline_ms:
+    if base.tombstone and has_expiry(base.expiry):
         reached("the base of a patch is a marker")
     return replica.store.apply_patch(Span(base.value, base.value_bytes),
                                      Span(<const char*>patch.at, patch.end - patch.at), out, size)

@@ -348,7 +348,7 @@ cdef class ItemIndex(Resident):
         """The stamps grow whatever the clock says, so that no earlier record can hide a later one."""
         cdef Row row
         row.hlc, row.actor = max((<Shared>self.shared).clock.last, self.stamp + 1), 0
-        row.deadline_ms = row.annotation = 0
+        row.expiry.word = row.annotation = 0
         row.tombstone, row.value, row.value_bytes = value is None, NULL, 0
         if value is not None:
             row.value, row.value_bytes = PyBytes_AS_STRING(value), <uint32_t>PyBytes_GET_SIZE(value)

@@ -4,6 +4,7 @@ from cluster.items.layout cimport stored_at
 from cluster.placement.keys cimport KIND_BYTES, owner_of
 from cluster.storage.shared cimport Shared
 from cluster.storage.store cimport Store
+from cluster.versions.expiry cimport expiry_from
 from cluster.versions.row cimport Row
 from libc.stdint cimport uint32_t
 
@@ -58,7 +59,7 @@ cdef class Indexes:
         """Close the index of a prefix and delete its root, so that its next use counts the items again."""
         cdef Store store = self.env.store
         cdef bytes key = stored_at(head_key(items)) + items[-KIND_BYTES:]
-        cdef Row row = Row(NULL, 0, 0, 0, 0, 0, True)
+        cdef Row row = Row(NULL, 0, 0, 0, expiry_from(0), 0, True)
         if items in self.held:
             self.held[items].close()
         stamp, root = store.fetch_stamped(key)

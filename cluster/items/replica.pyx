@@ -237,7 +237,7 @@ cdef class IndexedReplica(Replica):
         if index is not None and renamed_hlc(head) < index.renamed_hlc and self.is_taken(index, stored, head):
             head, index = delete(head, self.clock.now_ms, head.hlc, head.actor), None
         if head is not given:
-            _, _, changed.deadline_ms, changed.tombstone, value = head_record(head)
+            _, _, changed.expiry.word, changed.tombstone, value = head_record(head)
             changed.value, changed.value_bytes = value, <uint32_t>len(value)
         if index is not None:              # first, so that no crash leaves a root under an older cover
             index.must_not_wait = True
@@ -259,7 +259,7 @@ cdef class IndexedReplica(Replica):
         cdef Row row
         cdef bytes value
         state = merge(self.own_state(stored), state)
-        row.hlc, row.actor, row.deadline_ms, row.tombstone, value = to_record(state)
+        row.hlc, row.actor, row.expiry.word, row.tombstone, value = to_record(state)
         row.value, row.value_bytes = value, <uint32_t>len(value)
         row.annotation = self.clock.tick() if row.actor & 1 else state.siblings[0].annotation
         if self.closed[slot_of(stored) >> self.slot_shift]:

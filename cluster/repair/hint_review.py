@@ -77,7 +77,7 @@ class HintReview:
             hint.actor & 1 or self.has_expired(hint) or is_of_item(hint.key[HINT_PREFIX_BYTES:]))
 
     def has_expired(self, version: Any) -> bool:
-        return bool(0 < version.deadline_ms <= self.env.clock.now_ms)
+        return bool(not version.lane and 0 < version.deadline_ms <= self.env.clock.now_ms)
 
     def ask_replica(self, hint: Any) -> None:
         """The nearest replicas take turns. A replica's own hints are left to its compaction filter."""
@@ -122,7 +122,7 @@ class Question(Sink):  # type: ignore[misc]  # a compiled class without a stub
         hint = self.hint
         if read.succeeded and read.found and (read.hlc, read.actor) == (hint.hlc, hint.actor) and (
                 read.annotation > hint.annotation and self.review.has_expired(read)):
-            self.hint = Version(hint.key, hint.hlc, hint.actor, read.deadline_ms, read.annotation,
+            self.hint = Version(hint.key, hint.hlc, hint.actor, read.expiry_word, read.annotation,
                                 read.tombstone, b"" if read.tombstone else hint.value)
             self.store()
         else:

@@ -434,4 +434,4 @@ def target_of(hint: Any) -> int:
 
 def is_gone(version: Any) -> bool:
     """Whether this is the rest of a hint. (A hint may be a tombstone itself.)"""
-    return bool(version.tombstone and version.deadline_ms == GONE_MS)
+    return bool(version.tombstone and version.expiry_word == GONE_MS)

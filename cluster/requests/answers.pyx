@@ -205,7 +205,7 @@ cdef class Answers:
             header.status = NOTHING
             return self.env.answer(link, make_frame(VERSION, &header, b"", 0, b"", 0))
         header.hlc, header.actor = row.hlc, row.actor
-        header.deadline_ms, header.annotation = row.deadline_ms, row.annotation
+        header.deadline_ms, header.annotation = row.expiry.word, row.annotation
         header.flags |= TOMBSTONE if row.tombstone else 0
         if frame.header.hlc and is_offered(&frame.header, &row):
             header.status, row.value_bytes = SAME, 0

@@ -20,9 +20,9 @@ from cluster.requests.charging cimport charge_silence
 from cluster.requests.reads cimport Read, lend
 from cluster.requests.request cimport OTHER_TYPE
 from cluster.storage.store cimport FOUND, PENDING
-from cluster.versions.expiry cimport is_held
+from cluster.versions.expiry cimport has_passed
 from cluster.versions.head cimport is_head
-from cluster.versions.row cimport Row
+from cluster.versions.row cimport Row, is_held
 from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state cimport take_shown
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -155,7 +155,7 @@ cdef class Consulting(Course):
             return 0
         memcpy(theirs, version, VERSION_BYTES)
         if row.actor & 1 or row.hlc != theirs[0] or row.actor != theirs[1] or (
-                row.annotation != theirs[2] or row.deadline_ms != theirs[3]):
+                row.annotation != theirs[2] or row.expiry.word != theirs[3]):
             return 0
         return self.leases.mark(plan, key, 1 << plan.mine | 1 << plan.position(questions.member),
                                 questions.beat)
@@ -333,9 +333,9 @@ cdef bytes shown(const Row* row, uint64_t now_ms):
     cdef uint32_t length
     cdef uint64_t[4] version
     cdef Unwrapped string
-    version[0], version[1], version[2], version[3] = row.hlc, row.actor, row.annotation, row.deadline_ms
+    version[0], version[1], version[2], version[3] = row.hlc, row.actor, row.annotation, row.expiry.word
     if is_head(row):
-        return NO_STRING if row.tombstone or 0 < row.deadline_ms <= now_ms else NOT_A_STRING
+        return NO_STRING if row.tombstone or has_passed(row.expiry, now_ms) else NOT_A_STRING
     if not take_shown(row, now_ms, &string):
         return NO_STRING
     answer = PyBytes_FromStringAndSize(NULL, LENGTH_BYTES + 1 + VERSION_BYTES + string.value_bytes)

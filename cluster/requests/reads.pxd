@@ -5,6 +5,7 @@ from cluster.quorum.plan cimport Plan
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request, Sink
 from cluster.storage.replica cimport Replica
+from cluster.versions.expiry cimport Expiry
 from cluster.versions.hlc cimport Clock
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport State
@@ -21,7 +22,8 @@ cdef class Read(Request):
     # the merge of the answers so far
     cdef readonly bint found, tombstone
     cdef readonly bytes value
-    cdef readonly uint64_t hlc, actor, deadline_ms, annotation
+    cdef readonly uint64_t hlc, actor, annotation
+    cdef Expiry expiry
     cdef list doubtful                      # answers from the future, [(position, Version)]: the last resort
     cdef bytes offered                      # a value that far replicas need not send (known_values.pyx)
     # replicas by their position, a bit each, beside those that the tally counts
@@ -72,6 +74,6 @@ cdef class Reads(Course):
 cdef inline int lend(Read read, Row* row) except -1:
     """The version that was read, as long as the request has it."""
     row.hlc, row.actor, row.annotation = read.hlc, read.actor, read.annotation
-    row.tombstone, row.deadline_ms = read.tombstone, read.deadline_ms
+    row.tombstone, row.expiry = read.tombstone, read.expiry
     row.value, row.value_bytes = PyBytes_AS_STRING(read.value), <uint32_t>PyBytes_GET_SIZE(read.value)
     return 0

@@ -32,10 +32,10 @@ from cluster.requests.known_values cimport offer_value, take_offered
 from cluster.requests.request cimport database_in
 from cluster.storage.replica cimport COLD, TAKEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
-from cluster.versions.expiry cimport is_held
+from cluster.versions.expiry cimport checked_deadline, has_expiry, has_passed, lane_in, same_expiry
 from cluster.versions.marker cimport lacks_live_value
 from cluster.versions.purging cimport is_outlived
-from cluster.versions.row cimport newest_in
+from cluster.versions.row cimport is_held, newest_in
 from cluster.versions.sibling cimport annotated_later
 from cluster.versions.version cimport Version, version_from
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -51,6 +51,18 @@ cdef enum:
 @cython.no_gc
 cdef class Read(Request):
     """In either state a time-out ends it with an error, unless its level is met already."""
+
+    @property
+    def deadline_ms(self):
+        return checked_deadline(self.expiry)
+
+    @property
+    def lane(self):
+        return lane_in(self.expiry)
+
+    @property
+    def expiry_word(self):
+        return self.expiry.word
 
     @property
     def not_begun(self):
@@ -414,7 +426,7 @@ cdef class Reads(Course):
         cdef bytes value
         cdef Row kept, given
         cdef uint64_t verified_hlc = self.replica.verified[request.plan.partition]
-        cdef Version known = Version(request.key, request.hlc, request.actor, request.deadline_ms,
+        cdef Version known = Version(request.key, request.hlc, request.actor, request.expiry.word,
                                      request.annotation, request.tombstone, request.value)
         known.lend(&kept)
         version.lend(&given)
@@ -437,7 +449,7 @@ cdef class Reads(Course):
         if not is_theirs:
             request.stale |= bit
         hlc, actor, deadline_ms, tombstone, value = to_record(merged)
-        request.hlc, request.actor, request.deadline_ms = hlc, actor, deadline_ms
+        request.hlc, request.actor, request.expiry.word = hlc, actor, deadline_ms
         request.tombstone, request.value = tombstone, value
         request.annotation = 0 if actor & 1 else merged.siblings[0].annotation
 
@@ -576,7 +588,7 @@ cdef class Reads(Course):
             return 0
         self.repairs += 1
         self.take_back(request)
-        version = Version(request.key, request.hlc, request.actor, request.deadline_ms,
+        version = Version(request.key, request.hlc, request.actor, request.expiry.word,
                           request.annotation, request.tombstone, request.value)
         frame = version_frame(version, plan.since)
         for i in range(plan.count):
@@ -647,7 +659,7 @@ cdef uint32_t nearest(Roster roster, Plan plan, uint32_t positions) noexcept:
 cdef inline int keep(Read request, const Row* row) except -1:
     request.found = True
     request.hlc, request.actor, request.tombstone = row.hlc, row.actor, row.tombstone
-    request.deadline_ms, request.annotation = row.deadline_ms, row.annotation
+    request.expiry, request.annotation = row.expiry, row.annotation
     request.value = row.value[:row.value_bytes]
     return 0
 
@@ -663,8 +675,8 @@ cdef inline bint same(Read request, const Row* row, uint64_t now_ms) except -1:
         return False
     if row.actor & 1:
         return request.value == row.value[:row.value_bytes]
-    return request.annotation == row.annotation and request.deadline_ms == row.deadline_ms and (
-        request.tombstone == row.tombstone or row.deadline_ms <= now_ms)
+    return request.annotation == row.annotation and same_expiry(request.expiry, row.expiry) and (
+        request.tombstone == row.tombstone or not has_expiry(row.expiry) or has_passed(row.expiry, now_ms))
 
 
 cdef inline bint later(const Row* row, Read request) noexcept:
@@ -672,6 +684,6 @@ cdef inline bint later(const Row* row, Read request) noexcept:
         return row.hlc > request.hlc
     if row.actor != request.actor:
         return row.actor > request.actor
-    if row.annotation == request.annotation and row.deadline_ms == request.deadline_ms:
+    if row.annotation == request.annotation and same_expiry(row.expiry, request.expiry):
         return not row.tombstone           # a value and its marker
-    return annotated_later(row.annotation, row.deadline_ms, request.annotation, request.deadline_ms)
+    return annotated_later(row.annotation, row.expiry, request.annotation, request.expiry)

@@ -325,7 +325,7 @@ cdef class Writes(Course):
             row.value = PyBytes_AS_STRING(request.value)
             row.value_bytes = <uint32_t>PyBytes_GET_SIZE(request.value)
             row.hlc, row.actor, row.tombstone = request.hlc, request.actor, request.tombstone
-            row.deadline_ms, row.annotation = request.deadline_ms, 0
+            row.expiry.word, row.annotation = request.deadline_ms, 0
         elif is_one_blind(request):
             (<Version>request.changes[0]).lend(&row)
         else:
@@ -347,7 +347,7 @@ cdef class Writes(Course):
             body = request.value
         elif is_one_blind(request):
             change = request.changes[0]
-            body, header.deadline_ms = change.value, change.deadline_ms
+            body, header.deadline_ms = change.value, change.expiry.word
             header.actor, header.flags = change.actor, flags | (TOMBSTONE if change.tombstone else 0)
         else:
             body = bundle_body(request.changes)

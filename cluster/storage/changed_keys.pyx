@@ -7,6 +7,7 @@ either. The open parts of transactions across slots are always noted, so that no
 
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, WHOLE, is_item_database
 from cluster.storage.hidden_keys cimport is_part_key
+from cluster.versions.expiry cimport deadline_or_never, has_expiry
 from cluster.versions.row cimport LOG_ACTOR
 
 EVERYTHING = b""
@@ -89,7 +90,7 @@ cdef class ChangedKeys:
 
 
 cdef int note_part(dict open_parts, bytes key, const Row* row) except -1:
-    if row.deadline_ms or not row.value_bytes:
+    if has_expiry(row.expiry) or not row.value_bytes:
         open_parts.pop(key, None)
     else:
         open_parts[key] = row.hlc, row.value[0]
@@ -99,5 +100,5 @@ cdef int note_part(dict open_parts, bytes key, const Row* row) except -1:
 cdef tuple note_of(const char* key, const Row* row):
     """A new deadline of a plain write keeps that write's actor, whether it was logged or not."""
     if not row.actor & 1 and row.annotation and (row.actor & LOG_ACTOR or <uint8_t>key[DATABASE_AT] >= WHOLE):
-        return max(row.hlc, row.annotation), row.deadline_ms
-    return (row.hlc, row.deadline_ms) if row.actor & LOG_ACTOR else UNANNOUNCED
+        return max(row.hlc, row.annotation), deadline_or_never(row.expiry)
+    return (row.hlc, deadline_or_never(row.expiry)) if row.actor & LOG_ACTOR else UNANNOUNCED

@@ -20,6 +20,7 @@ from cluster.errors import WrongType
 
 from cluster.storage cimport limits
 from cluster.storage.store cimport ABSENT, FOUND
+from cluster.versions.expiry cimport has_passed
 from cluster.versions.head cimport is_head
 from cluster.versions.state cimport take_shown
 
@@ -63,7 +64,7 @@ cdef class Database:
 
     cdef bint lives(self, const Row* row) noexcept:
         """Return whether the head of a collection, or any sibling of a string, is live now."""
-        if row.deadline_ms != 0 and row.deadline_ms <= self.shared.clock.now_ms:
+        if has_passed(row.expiry, self.shared.clock.now_ms):
             return False
         return not row.tombstone
 

@@ -152,7 +152,7 @@ cdef class ItemRecords(Records):
         """Store a record, or a tombstone for None. Return its timestamp."""
         cdef Row row
         row.hlc, row.actor = (<Shared>self.shared).clock.tick(), self.actor
-        row.deadline_ms = row.annotation = 0
+        row.expiry.word = row.annotation = 0
         row.tombstone, row.value, row.value_bytes = value is None, NULL, 0
         if value is not None:
             row.value, row.value_bytes = PyBytes_AS_STRING(value), <uint32_t>PyBytes_GET_SIZE(value)

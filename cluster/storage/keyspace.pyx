@@ -36,6 +36,7 @@ from cluster.storage.residents cimport Resident, Residents
 from cluster.storage.shared cimport Shared
 from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, WHOLE, encode_key
 from cluster.storage.store cimport ABSENT, FOUND, PENDING
+from cluster.versions.expiry cimport deadline_or_never
 from cluster.versions.head cimport Head, head_record, is_head, is_spread, live_items, read_head
 from cluster.versions.packed cimport (
     Packed, changed_packed, new_packed, open_packed, packed_items, timed_packed)
@@ -94,7 +95,7 @@ cdef class Keyspace(Database):
         self.check_pair(key_bytes, value_bytes)
         row.value, row.value_bytes = value, <uint32_t>value_bytes
         row.hlc, row.actor = shared.clock.tick(), shared.actor
-        row.deadline_ms, row.annotation, row.tombstone = deadline_ms, 0, 0
+        row.expiry.word, row.annotation, row.tombstone = deadline_ms, 0, 0
         return self.store_row(key, key_bytes, &row)
 
     cdef int rewrite(self, const char* key, Py_ssize_t key_bytes, const char* value,
@@ -111,7 +112,7 @@ cdef class Keyspace(Database):
                           deadline_ms)
             return FOUND
         cdef bytes value = row.value[:row.value_bytes]         # the store, which lends it, is about to change
-        row.value, row.deadline_ms, row.annotation = value, deadline_ms, self.shared.clock.tick()
+        row.value, row.expiry.word, row.annotation = value, deadline_ms, self.shared.clock.tick()
         self.store_row(key, key_bytes, &row)
         return FOUND
 
@@ -123,7 +124,7 @@ cdef class Keyspace(Database):
         cdef Row row
         row.value, row.value_bytes = NULL, 0
         row.hlc, row.actor = self.shared.clock.tick(), self.shared.actor
-        row.deadline_ms, row.annotation, row.tombstone = 0, 0, 1
+        row.expiry.word, row.annotation, row.tombstone = 0, 0, 1
         return self.store_row(key, key_bytes, &row)
 
     cdef int store_row(self, const char* key, Py_ssize_t key_bytes, const Row* row) except -1:
@@ -187,7 +188,8 @@ cdef class Keyspace(Database):
             raise NeedsDisk
         if answer == ABSENT:
             return None
-        expired = 0 < (row.deadline_ms if is_head(&row) else deadline_of(&row)) <= self.shared.clock.now_ms
+        cdef uint64_t deadline_ms = deadline_or_never(row.expiry) if is_head(&row) else deadline_of(&row)
+        expired = 0 < deadline_ms <= self.shared.clock.now_ms
         due = is_head(&row) and is_summarized(&row) and is_field_due(
             read_head(&row), self.shared.clock.now_ms)
         if is_head(&row) and is_spread(&row) and not expired and not read_head(&row).adds:
@@ -213,7 +215,7 @@ cdef class Keyspace(Database):
             self.check_pair(PyBytes_GET_SIZE(key), PyBytes_GET_SIZE(value))
         row.value, row.value_bytes = PyBytes_AS_STRING(value), <uint32_t>PyBytes_GET_SIZE(value)
         row.hlc, row.actor = self.shared.clock.tick(), self.shared.actor
-        row.deadline_ms, row.annotation, row.tombstone = deadline_ms, 0, 0
+        row.expiry.word, row.annotation, row.tombstone = deadline_ms, 0, 0
         self.store_row(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), &row)
 
     def delete(self, bytes key):
@@ -241,7 +243,7 @@ cdef class Keyspace(Database):
         row.value = PyBytes_AS_STRING(record.value)
         row.value_bytes = <uint32_t>PyBytes_GET_SIZE(record.value)
         row.hlc, row.actor, row.tombstone = record.hlc, record.actor, 0
-        row.deadline_ms, row.annotation = deadline_ms, self.shared.clock.tick()
+        row.expiry.word, row.annotation = deadline_ms, self.shared.clock.tick()
         self.store_row(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), &row)
 
     def annotate_state(self, bytes key, Record record, uint64_t deadline_ms):
@@ -376,7 +378,7 @@ cdef class Keyspace(Database):
         if text is None:
             return False
         if text:
-            self.store_text(key, text, hlc, actor, 0 if before == NULL else before.deadline_ms)
+            self.store_text(key, text, hlc, actor, 0 if before == NULL else deadline_or_never(before.expiry))
         else:
             self.bury(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key))
         return True
@@ -432,7 +434,7 @@ cdef class Keyspace(Database):
         cdef Row row
         row.value, row.value_bytes = PyBytes_AS_STRING(value), <uint32_t>PyBytes_GET_SIZE(value)
         row.hlc, row.actor, row.annotation = hlc, actor, annotation
-        row.deadline_ms, row.tombstone = deadline_ms, tombstone
+        row.expiry.word, row.tombstone = deadline_ms, tombstone
         return self.store_row(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), &row)
 
     # -- with versions: the KV commands of a node without others ------------------------------
@@ -447,7 +449,7 @@ cdef class Keyspace(Database):
             return State()
         if is_head(&row):
             raise WrongType
-        return from_record(row.hlc, row.actor, row.deadline_ms, row.annotation, row.tombstone,
+        return from_record(row.hlc, row.actor, row.expiry.word, row.annotation, row.tombstone,
                            row.value[:row.value_bytes])
 
     def put_with_context(self, bytes key, bytes value, bytes context, *, bint tombstone=False,
@@ -468,7 +470,7 @@ cdef class Keyspace(Database):
         self.check_pair(PyBytes_GET_SIZE(key), PyBytes_GET_SIZE(value))
         row.value, row.value_bytes = PyBytes_AS_STRING(value), <uint32_t>PyBytes_GET_SIZE(value)
         row.hlc, row.actor = self.shared.clock.tick(), self.shared.actor
-        row.deadline_ms, row.annotation, row.tombstone = deadline_ms, 0, tombstone
+        row.expiry.word, row.annotation, row.tombstone = deadline_ms, 0, tombstone
         self.store_row(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), &row)
         return context_of(blind_state(row.hlc, row.actor, value, tombstone, deadline_ms))
 
@@ -601,7 +603,7 @@ cdef Record string_record(const Row* row):
     cdef Unwrapped string
     unwrap(row, &string)
     record.type, record.value = "string", PyBytes_FromStringAndSize(string.value, string.value_bytes)
-    record.deadline_ms, record.annotation = string.deadline_ms, string.annotation
+    record.deadline_ms, record.annotation = deadline_or_never(string.expiry), string.annotation
     record.hlc, record.actor = string.hlc, string.actor
     return record
 
@@ -619,6 +621,6 @@ cdef uint64_t deadline_of(const Row* row) except? 0:
     """Of a live key, as TTL shows it."""
     cdef Unwrapped string
     if is_head(row):
-        return key_deadline_ms(read_head(row)) if is_summarized(row) else row.deadline_ms
+        return key_deadline_ms(read_head(row)) if is_summarized(row) else deadline_or_never(row.expiry)
     unwrap(row, &string)
-    return string.deadline_ms
+    return deadline_or_never(string.expiry)

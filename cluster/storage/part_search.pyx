@@ -2,6 +2,7 @@
 
 from cluster.storage.hidden_keys cimport HIDDEN_NUMBER_AT, PART_ORIGIN, hidden_key, is_part_key
 from cluster.storage.store cimport Walk
+from cluster.versions.expiry cimport has_expiry
 from cluster.versions.row cimport Row
 from libc.stdint cimport uint32_t
 
@@ -22,7 +23,7 @@ cdef class PartSearch(Walk):
         return True
 
     cdef int take(self, const char* key, uint32_t key_bytes, const Row* row) except -1 nogil:
-        if is_part_key(key, key_bytes) and row.value_bytes and not row.deadline_ms:
+        if is_part_key(key, key_bytes) and row.value_bytes and not has_expiry(row.expiry):
             with gil:
                 self.found[key[:key_bytes]] = row.hlc, row.value[0]
         return 1

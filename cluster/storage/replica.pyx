@@ -53,6 +53,7 @@ from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX
 from cluster.versions.digest cimport Digested, digest_row
 from cluster.placement.keys import can_have_items, items_database, run_of
 from cluster.placement.keys cimport DATABASE_AT, ITEM_BIT, is_item_database, is_stored_key, owner_of
+from cluster.versions.expiry cimport has_expiry, has_passed, same_expiry
 from cluster.versions.fields cimport Dot, Input, below
 from cluster.versions.parcels cimport unpack
 from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, newest_in
@@ -122,7 +123,7 @@ cdef class Replica(ChangedKeys):
         if answer == ABSENT and self.last_swept_hlc and slot_of(key) != SLOTS and (
                 self.swept_hlc[database_of(key)]):
             out.hlc, out.actor = self.swept_hlc[database_of(key)], self.swept_actor[database_of(key)]
-            out.deadline_ms = out.annotation = 0
+            out.expiry.word = out.annotation = 0
             out.tombstone, out.value, out.value_bytes = True, NULL, 0
             return FOUND
         return answer
@@ -234,7 +235,7 @@ cdef class Replica(ChangedKeys):
             return STAGED
         if is_newest or is_there:
             if is_newest or annotated_later(
-                    row.annotation, row.deadline_ms, there.annotation, there.deadline_ms) or (
+                    row.annotation, row.expiry, there.annotation, there.expiry) or (
                     restores(row, &there, self.clock.now_ms)):
                 self.store_row(key, key_bytes, row)
             if is_there or staged_hlc <= row.hlc:
@@ -359,7 +360,7 @@ cdef class Replica(ChangedKeys):
         hint.lend(&row)
         if not hint.actor & 1:
             row.value_bytes = 0
-        row.deadline_ms, row.annotation, row.tombstone = 1, hint.annotation + 1, True
+        row.expiry.word, row.annotation, row.tombstone = 1, hint.annotation + 1, True
         self.store.write(PyBytes_AS_STRING(hint.key), <uint32_t>PyBytes_GET_SIZE(hint.key), &row)
 
     cdef int merge_in(self, const char* key, uint32_t key_bytes, const Row* there,
@@ -369,7 +370,7 @@ cdef class Replica(ChangedKeys):
         if self.trusting and lacks(self, key, key_bytes) and there != NULL and (
                 there.hlc <= row.hlc and is_below(key, key_bytes, there, line_hlc)):
             there = NULL                   # perhaps of an old backup: the other has all that still counts
-        if there != NULL and there.deadline_ms and is_outlived(
+        if there != NULL and has_expiry(there.expiry) and is_outlived(
                 there, row.hlc, max(line_hlc, self.verified[slot_of(key) >> self.slot_shift])):
             there = NULL
         if is_head(row) and (there == NULL or (is_head(there) and not handed_over(there))) and succeeds(
@@ -441,7 +442,7 @@ cdef class Replica(ChangedKeys):
         cdef Row row
         cdef bytes value
         hlc, actor, deadline_ms, tombstone, value = to_record(prune(state, self.clock_entries_max))
-        row.hlc, row.actor, row.deadline_ms, row.tombstone = hlc, actor, deadline_ms, tombstone
+        row.hlc, row.actor, row.expiry.word, row.tombstone = hlc, actor, deadline_ms, tombstone
         row.annotation = self.clock.tick() if actor & 1 else state.siblings[0].annotation
         row.value, row.value_bytes = PyBytes_AS_STRING(value), <uint32_t>PyBytes_GET_SIZE(value)
         self.store_row(key, key_bytes, &row)
@@ -619,7 +620,9 @@ cdef int check_not_lost(Replica replica, const char* key, uint32_t key_bytes, co
 
 cdef bint restores(const Row* row, const Row* there, uint64_t now_ms) except -1:
     """Return whether a version is still alive, while only its marker is there."""
-    if row.hlc != there.hlc or row.actor != there.actor or not row.deadline_ms == there.deadline_ms > now_ms:
+    if row.hlc != there.hlc or row.actor != there.actor or not same_expiry(row.expiry, there.expiry):
+        return False
+    if not has_expiry(row.expiry) or has_passed(row.expiry, now_ms):
         return False
     if not row.actor & 1:
         return there.tombstone and not row.tombstone and row.annotation == there.annotation
@@ -690,4 +693,4 @@ cdef bint is_beside(State merged, State incoming):
 
 cdef bint handed_over(const Row* row) noexcept:
     """Whether this is the rest of a hint that is no more (Replica.forget)."""
-    return row.tombstone and row.deadline_ms == 1
+    return row.tombstone and row.expiry.word == 1

@@ -37,6 +37,7 @@ from cluster.storage.item_records cimport ID_BYTES, MOVED_ACTOR, OWNER_SECTION
 from cluster.storage.item_records import items_prefix
 from cluster.storage.shared cimport Shared
 from cluster.storage.store cimport ABSENT, PENDING
+from cluster.versions.expiry cimport has_passed
 from cluster.versions.fields cimport Input, put_number, put_u64, take_number, take_u64
 from cluster.versions.head cimport LEVEL_AT, LEVELS_MAX, Head, is_head, items_in, read_head
 from cluster.versions.head import Item
@@ -356,7 +357,7 @@ cdef class Resident(ItemRecords):
             raise NeedsDisk
         if answer == ABSENT or row.tombstone or not is_head(&row):
             return True
-        return 0 < row.deadline_ms <= (<Shared>self.shared).clock.now_ms or (
+        return has_passed(row.expiry, (<Shared>self.shared).clock.now_ms) or (
             location_of(read_head(&row)) != self.prefix)
 
     def close(self):

@@ -244,7 +244,7 @@ cdef class Store:
         """Store a record of the node's own: the one with the greatest hlc stays."""
         cdef Row row
         row.value, row.value_bytes = PyBytes_AS_STRING(value), <uint32_t>PyBytes_GET_SIZE(value)
-        row.hlc, row.actor, row.deadline_ms, row.annotation, row.tombstone = hlc, 0, 0, 0, False
+        row.hlc, row.actor, row.expiry.word, row.annotation, row.tombstone = hlc, 0, 0, 0, False
         self.write(PyBytes_AS_STRING(key), <uint32_t>PyBytes_GET_SIZE(key), &row)
 
     def walk(self, walk):

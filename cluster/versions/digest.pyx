@@ -9,6 +9,7 @@ the GIL, to the number that `digest_causal` finds in their objects.
 """
 
 from cluster.versions.count cimport JOINED
+from cluster.versions.expiry cimport deadline_or_never, has_passed
 from cluster.versions.fields cimport (
     Dot, Input, fold, take_byte, take_count, take_dot, take_number, text_digest)
 from cluster.versions.head cimport Head, head_digest, is_head
@@ -20,20 +21,21 @@ from cluster.versions.state cimport STATE_VERSION, State, digest, state_of
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
 cdef uint64_t NEVER = ~<uint64_t>0
+cdef uint64_t LINE_MS_MAX = (1 << 47) - 1
 
 
 cdef int digest_row(const char* key, uint32_t key_bytes, const Row* row, uint64_t line_hlc,
                     Digested* out) except -1 nogil:
     """Of a record as it is once everything is gone that the line lets go. Raises ValueError."""
     cdef uint64_t folded = text_digest(key, key_bytes)
-    cdef bint is_deleted = row.tombstone if row.actor & 1 else is_delete(row.tombstone, row.deadline_ms)
+    cdef bint is_deleted = row.tombstone if row.actor & 1 else is_delete(row.tombstone, row.expiry)
     out.next_hlc = NEVER
     if row.actor & 1:
         if not (digest_plain_head(row, line_hlc, out) if is_head(row) else digest_one_sibling(row, out)):
             with gil:
                 digest_causal(row, line_hlc, out)
     else:
-        out.digest = fold(fold(row.hlc, row.actor), row.deadline_ms)
+        out.digest = fold(fold(row.hlc, row.actor), row.expiry.word)
         out.digest = fold(fold(out.digest, row.annotation), is_deleted)
         out.newest_hlc = max(row.hlc, row.annotation)
     out.digest = (fold(out.digest, folded) & ~<uint64_t>KEY_BITS) | (fold(folded, 0) & KEY_BITS)
@@ -41,8 +43,8 @@ cdef int digest_row(const char* key, uint32_t key_bytes, const Row* row, uint64_
     if not is_deleted:
         # Ripe when the line's own time is at or past the deadline.
         out.ripe_hlc = NEVER
-        if row.deadline_ms and row.deadline_ms >> 47 == 0:
-            out.ripe_hlc = max(out.newest_hlc, (row.deadline_ms << 16) - 1)
+        if has_passed(row.expiry, LINE_MS_MAX):
+            out.ripe_hlc = max(out.newest_hlc, (deadline_or_never(row.expiry) << 16) - 1)
     return 0
 
 
@@ -86,8 +88,8 @@ cdef bint digest_one_sibling(const Row* row, Digested* out) except -1 nogil:
     if not has_own:
         folded = fold(fold(folded, sibling.hlc), sibling.actor)
     folded = fold(fold(fold(folded, 0), sibling.hlc), sibling.actor)
-    folded = fold(fold(folded, sibling.deadline_ms), sibling.annotation)
-    out.digest = fold(folded, is_delete(sibling.tombstone, sibling.deadline_ms))
+    folded = fold(fold(folded, sibling.expiry.word), sibling.annotation)
+    out.digest = fold(folded, is_delete(sibling.tombstone, sibling.expiry))
     out.newest_hlc = max(sibling.hlc, sibling.annotation)
     return take_number(&source) == 0 and sibling.hlc == row.hlc and sibling.actor == row.actor
 
@@ -99,7 +101,7 @@ cdef bint digest_plain_head(const Row* row, uint64_t line_hlc, Digested* out) ex
     cdef Item item
     cdef uint64_t total = 0, ripe_hlc, next_hlc = NEVER
     cdef bint is_covered, has_live = False, has_ripe = False
-    if not open_head(row, &head) or 0 < head.deadline_ms <= line_hlc >> 16:
+    if not open_head(row, &head) or has_passed(head.expiry, line_hlc >> 16):
         return False
     while head.size:
         take_item(&head, &item)
@@ -118,7 +120,7 @@ cdef bint digest_plain_head(const Row* row, uint64_t line_hlc, Digested* out) ex
         return False
     cdef uint64_t folded = fold(fold(row.hlc, row.actor), head.tag << 1 | (head.level != 0))
     folded = fold(fold(folded, head.birth.hlc), head.birth.actor)
-    folded = fold(fold(fold(folded, head.ttl.hlc), head.ttl.actor), head.deadline_ms)
+    folded = fold(fold(fold(folded, head.ttl.hlc), head.ttl.actor), head.expiry.word)
     folded = fold(folded, head.level) if head.level > 1 else folded
     if head.generation or head.origin_hlc:
         folded = fold(fold(folded, head.generation), head.origin_hlc)
@@ -142,7 +144,7 @@ def record_digest(bytes key, hlc, actor, deadline_ms, annotation, tombstone, byt
     """(digest, newest hlc, ripe hlc) of a record, for tests."""
     cdef Row row
     cdef Digested out
-    row.hlc, row.actor, row.deadline_ms, row.annotation = hlc, actor, deadline_ms, annotation
+    row.hlc, row.actor, row.expiry.word, row.annotation = hlc, actor, deadline_ms, annotation
     row.tombstone, row.value, row.value_bytes = (
         tombstone, PyBytes_AS_STRING(value), <uint32_t>PyBytes_GET_SIZE(value))
     digest_row(PyBytes_AS_STRING(key), <uint32_t>PyBytes_GET_SIZE(key), &row, 0, &out)

@@ -15,6 +15,7 @@ write copies more than the limit allows.
 
 from cluster.versions.count cimport count_after
 from cluster.versions.fields import Malformed
+from cluster.versions.expiry cimport Expiry, deadline_or_never, expiry_from, has_expiry, has_passed
 from cluster.versions.fields cimport Dot, Input, number_bytes, put_dot, put_number, put_u64
 from cluster.versions.head import DamagedHead
 from cluster.versions.head cimport ALL, COUNTED, FRESH, HAS_TTL, HEAD_VERSION, is_head, is_spread
@@ -83,7 +84,7 @@ cdef bytes edited_head(const Row* before, uint8_t tag, dict changes, added, cons
     if value is not None:
         out.value, out.value_bytes = PyBytes_AS_STRING(value), <uint32_t>PyBytes_GET_SIZE(value)
         out.hlc, out.actor = edit.hlc, edit.actor | 1
-        out.deadline_ms, out.annotation = record_deadline_ms(&draft), 0
+        out.expiry, out.annotation = record_expiry(&draft), 0
     return value
 
 
@@ -94,7 +95,7 @@ def edited_record(tuple before, tag, dict changes, added, now_ms, hlc, actor, it
     if before is not None:
         old = lent(before)
     value = edited_head(NULL if before is None else &old, tag, changes, added, &edit, &new)
-    return None if value is None else (new.hlc, new.actor, new.deadline_ms, new.tombstone, value)
+    return None if value is None else (new.hlc, new.actor, new.expiry.word, new.tombstone, value)
 
 
 # -- the collection that a write starts from ---------------------------------------------------------
@@ -104,14 +105,14 @@ cdef bint open_draft(Draft* draft, const Row* before, uint8_t tag, const Edit* e
     cdef Opened* head = &draft.head
     cdef bint has_expired
     if before == NULL or not is_head(before):
-        draft.size = head.adds.count = head.cover.count = head.deadline_ms = 0
+        draft.size = head.adds.count = head.cover.count = head.expiry.word = 0
         head.tag, head.counted = tag, False
         begin(draft, edit)
         return before == NULL or advance(&head.cover, ALL, before.hlc)     # joining.over_text
     if is_spread(before) or is_summarized(before) or not load(draft, before) or head.tag != tag:
         return False
-    has_expired = 0 < head.deadline_ms <= edit.now_ms and is_timed(head, has_live_item(draft))
-    if has_expired and not advance(&head.cover, ALL, (head.deadline_ms << 16) - 1):
+    has_expired = has_passed(head.expiry, edit.now_ms) and is_timed(head, has_live_item(draft))
+    if has_expired and not advance(&head.cover, ALL, (deadline_or_never(head.expiry) << 16) - 1):
         return False
     if exists(draft):
         return not has_expired
@@ -139,7 +140,7 @@ cdef void begin(Draft* draft, const Edit* edit) noexcept:
     cdef bint ends_deadline = is_timed(head, False)
     head.birth = Dot(edit.hlc, edit.actor | 1)
     head.ttl = Dot(edit.hlc, edit.actor) if ends_deadline else Dot(0, 0)
-    head.ttl_birth, head.deadline_ms = head.birth, 0
+    head.ttl_birth, head.expiry.word = head.birth, 0
     forget_texts(draft)                    # ages count from the birth
 
 
@@ -253,16 +254,16 @@ cdef bint fits(const Draft* draft, const Edit* edit) noexcept:
 
 # -- the new record ----------------------------------------------------------------------------------
 
-cdef uint64_t record_deadline_ms(const Draft* draft) noexcept:
-    """Return the time from which nothing lives any more, or 0 for never (head.key_deadline_ms)."""
+cdef Expiry record_expiry(const Draft* draft) noexcept:
+    """Return the time from which nothing lives any more, if there is one, or the mark (head.lifetime)."""
     cdef const Opened* head = &draft.head
     cdef Py_ssize_t i
-    if head.deadline_ms == 0 or not is_timed(head, has_live_item(draft)):
-        return 0
+    if not has_expiry(head.expiry) or not is_timed(head, has_live_item(draft)):
+        return expiry_from(0)
     for i in range(draft.size):
-        if draft.items[i].dot.hlc >> 16 >= head.deadline_ms and is_live(head, &draft.items[i]):
-            return 0
-    return head.deadline_ms
+        if has_passed(head.expiry, draft.items[i].dot.hlc >> 16) and is_live(head, &draft.items[i]):
+            return expiry_from(0)
+    return head.expiry
 
 
 cdef bytes encode(Draft* draft):
@@ -274,7 +275,7 @@ cdef bytes encode(Draft* draft):
     cdef Py_ssize_t size = number_writers(draft, &actors)
     if size < 0:
         return None
-    cdef bint has_ttl = head.deadline_ms != 0 or head.ttl.hlc != 0
+    cdef bint has_ttl = has_expiry(head.expiry) or head.ttl.hlc != 0
     cdef bint is_fresh = head.cover.count == 1 and head.cover.nodes[0] == ALL and (
         0 != head.cover.hlcs[0] == head.birth.hlc - 1)
     size += FIXED_BYTES + clock_bytes(&head.adds) + (0 if is_fresh else clock_bytes(&head.cover))
@@ -287,7 +288,7 @@ cdef bytes encode(Draft* draft):
     if not is_fresh:
         at = put_clock(at, &head.cover)
     if has_ttl:
-        at = put_u64(put_dot(put_dot(at, head.ttl), head.ttl_birth), head.deadline_ms)
+        at = put_u64(put_dot(put_dot(at, head.ttl), head.ttl_birth), head.expiry.word)
     at = put_number(at, actors.count - 1)
     for i in range(1, actors.count):
         at = put_u64(at, actors.actors[i])

@@ -1,3 +1,4 @@
+from cluster.versions.expiry cimport Expiry
 from cluster.versions.fields cimport Input
 from cluster.versions.row cimport Row
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
@@ -34,7 +35,8 @@ cdef class Head:
     cdef public uint64_t birth_hlc, birth_actor
     cdef public uint8_t tag
     cdef public dict adds, cover
-    cdef public uint64_t ttl_hlc, ttl_actor, ttl_birth_hlc, ttl_birth_actor, deadline_ms
+    cdef public uint64_t ttl_hlc, ttl_actor, ttl_birth_hlc, ttl_birth_actor
+    cdef Expiry expiry
     cdef public uint8_t spread                 # 0: its items are in the head; else they are records
     cdef public uint64_t generation, checksum  # of those on a cluster (items/layout.pyx)
     cdef public uint32_t witness
@@ -96,7 +98,7 @@ cdef dict take_clock(Input* source)
 cdef Head read_head(const Row* row)
 cdef bytes encode_head(Head head)
 cpdef tuple head_record(Head head)
-cdef bint lifetime(Head head, uint64_t* deadline_ms)
+cdef bint lifetime(Head head, Expiry* expiry)
 cdef uint64_t head_digest(Head head)
 cdef bint same_head(Head one, Head other)
 cdef dict live_items(Head head, uint64_t now_ms)

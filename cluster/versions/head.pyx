@@ -48,8 +48,10 @@ encoded state.
 cimport cython
 from cluster.errors import StoreFault
 from cluster.versions.count cimport is_joined
-from cluster.versions.expiry cimport is_mark
 from cluster.versions.fields import Malformed
+from cluster.versions.expiry cimport (
+    Expiry, checked_deadline, deadline_or_never, expiry_from, has_expiry, has_passed, is_mark, lane_in,
+    same_expiry)
 from cluster.versions.fields cimport (
     Dot, Input, fold, number_bytes, put_dot, put_number, put_text, put_u64, take_byte, take_count, take_dot,
     take_number, take_text, take_u64, text_bytes, text_digest, u64_at)
@@ -107,9 +109,21 @@ cdef class Origin:
 cdef class Head:
     """All that a replica knows of a collection. `Head.__new__` leaves `adds`, `cover` and `parts` None."""
 
+    @property
+    def deadline_ms(self):
+        return checked_deadline(self.expiry)
+
+    @property
+    def lane(self):
+        return lane_in(self.expiry)
+
+    @property
+    def expiry_word(self):
+        return self.expiry.word
+
     def __repr__(self):
         return (f"Head(newest=({self.hlc}, {self.actor}), tag={chr(self.tag)!r}, adds={self.adds}, "
-                f"cover={self.cover}, deadline_ms={self.deadline_ms}, spread={self.spread}, "
+                f"cover={self.cover}, expiry={self.expiry.word}, spread={self.spread}, "
                 f"parts={self.parts})")
 
 
@@ -141,7 +155,7 @@ def change_alone(Head head, changes, uint64_t hlc, uint64_t actor):
 
 def expire_alone(Head head, uint64_t deadline_ms, uint64_t hlc, uint64_t actor):
     """Give it another deadline, 0 for none; the head."""
-    head.hlc, head.actor, head.deadline_ms = hlc, actor | 1, deadline_ms
+    head.hlc, head.actor, head.expiry.word = hlc, actor | 1, deadline_ms
     head.ttl_hlc, head.ttl_actor = hlc * (deadline_ms != 0), actor * (deadline_ms != 0)
     head.ttl_birth_hlc, head.ttl_birth_actor = head.birth_hlc, head.birth_actor
     return head
@@ -168,7 +182,8 @@ def restamp_alone(Head head, uint64_t now_ms, uint64_t hlc, uint64_t actor):
     """The same live items and deadline, as a collection that is created now."""
     copy = create_alone(bytes([head.tag]), hlc, actor)
     change_alone(copy, list(live_items(head, now_ms).items()), hlc, actor)
-    return expire_alone(copy, head.deadline_ms, hlc, actor) if head.deadline_ms else copy
+    cdef uint64_t deadline_ms = deadline_or_never(head.expiry)
+    return expire_alone(copy, deadline_ms, hlc, actor) if deadline_ms else copy
 
 
 # -- what is shown -----------------------------------------------------------------------------------
@@ -192,7 +207,7 @@ cdef bint is_timed(Head head, dict cover) except -1:
     """Whether its deadline counts: what EXPIRE has seen is there still. A list covers its own birth when its
     oldest values go (joining.settle_list), and a merge may make it large afterwards."""
     cdef Item item
-    if head.deadline_ms == 0:
+    if not has_expiry(head.expiry):
         return False
     if not is_covered(cover, head.ttl_birth_hlc, head.ttl_birth_actor):
         return True
@@ -204,6 +219,10 @@ cdef bint is_timed(Head head, dict cover) except -1:
         if not item.gone and not is_covered(cover, item.hlc, item.actor):
             return True
     return False
+
+
+cdef inline bint is_marked(Head head) except -1:
+    return is_mark(head.expiry) and is_timed(head, head.cover)
 
 
 cdef bint has_live_add(Head head, dict cover) except -1:
@@ -226,10 +245,10 @@ cdef dict cover_at(Head head, uint64_t now_ms):
     cdef dict cover = head.cover
     if len(head.parts) > 1 and may_have_ended(head, now_ms) and 0 < fields_end_ms(head) <= now_ms:
         cover = cover_of_all(head)
-    if head.deadline_ms > now_ms or not is_timed(head, head.cover):
+    if not has_passed(head.expiry, now_ms) or not is_timed(head, head.cover):
         return cover
     cover = dict(cover)
-    cover[ALL] = max(cover.get(ALL, 0), (head.deadline_ms << 16) - 1)
+    cover[ALL] = max(cover.get(ALL, 0), (deadline_or_never(head.expiry) << 16) - 1)
     return cover
 
 
@@ -324,7 +343,7 @@ def has_fields_ended(Head head, uint64_t now_ms):
 cpdef uint64_t fields_end_ms(Head head) except? 0:
     """Return when the last field of a hash expires; 0 for never, or if that is not known. It is put behind a
     write from a clock that is ahead, so that all items are purged together. A held hash does not end."""
-    if is_mark(head.deadline_ms) and is_timed(head, head.cover):
+    if is_marked(head):
         return 0
     cdef bytes summary = summary_of(head)
     cdef uint64_t end_ms = 0, hlc
@@ -355,30 +374,30 @@ cdef dict cover_of_all(Head head):
 
 # -- bytes -------------------------------------------------------------------------------------------
 
-cdef bint lifetime(Head head, uint64_t* deadline_ms):
-    """Whether nothing lives any more, and from when on that is so, 0 for never."""
+cdef bint lifetime(Head head, Expiry* expiry):
+    """Whether nothing lives any more, and from when on that is so. A held collection gives its mark."""
     cdef uint64_t end_ms = fields_end_ms(head) if len(head.parts) > 1 else 0
-    deadline_ms[0] = key_deadline_ms(head)
-    if end_ms and not 0 < deadline_ms[0] < end_ms:
-        deadline_ms[0] = end_ms
+    expiry[0] = head.expiry if is_marked(head) else expiry_from(key_deadline_ms(head))
+    if end_ms and not has_passed(expiry[0], end_ms):
+        expiry.word = end_ms
     return not is_alone(head) and not exists(head, 0)
 
 
 cpdef uint64_t key_deadline_ms(Head head) except? 0:
     """Return the deadline that TTL shows, 0 for none. The record's is earlier if all fields expire sooner."""
     cdef Item item
-    cdef uint64_t last = 0
-    if is_timed(head, head.cover):
+    cdef uint64_t last = 0, deadline_ms = deadline_or_never(head.expiry)
+    if deadline_ms and is_timed(head, head.cover):
         if is_alone(head):                 # its only item is no write, but the place of its records
-            return head.deadline_ms
+            return deadline_ms
         if head.spread:
             for node, hlc in head.adds.items():
                 last = max(last, 0 if is_covered(head.cover, hlc, node << 32) else hlc)
         for item in items_in(head).values():
             if not item.gone and not is_covered(head.cover, item.hlc, item.actor):
                 last = max(last, item.hlc)
-        if last >> 16 < head.deadline_ms:          # a far deadline is beyond all timestamps
-            return head.deadline_ms
+        if last >> 16 < deadline_ms:          # a far deadline is beyond all timestamps
+            return deadline_ms
     return 0
 
 
@@ -388,7 +407,7 @@ cdef uint64_t head_digest(Head head):
     cdef Item item
     cdef bytes subkey
     folded = fold(fold(folded, head.birth_hlc), head.birth_actor)
-    folded = fold(fold(fold(folded, head.ttl_hlc), head.ttl_actor), head.deadline_ms)
+    folded = fold(fold(fold(folded, head.ttl_hlc), head.ttl_actor), head.expiry.word)
     if head.spread > 1:
         folded = fold(folded, head.spread)
     if head.generation or head.origin is not None:
@@ -410,16 +429,16 @@ cdef bint same_head(Head one, Head other):
         and one.cover == other.cover and one.birth_hlc == other.birth_hlc
         and one.birth_actor == other.birth_actor and one.tag == other.tag
         and one.ttl_hlc == other.ttl_hlc and one.ttl_actor == other.ttl_actor and one.spread == other.spread
-        and one.deadline_ms == other.deadline_ms and one.parts == other.parts
+        and same_expiry(one.expiry, other.expiry) and one.parts == other.parts
         and one.generation == other.generation and renamed_hlc(one) == renamed_hlc(other))
 
 
 cpdef tuple head_record(Head head):
     """(hlc, actor, deadline_ms, tombstone, value): the entry of the store. Tombstone and deadline tell the
     store when nothing lives any more."""
-    cdef uint64_t deadline_ms
-    cdef bint empty = lifetime(head, &deadline_ms)
-    return head.hlc, head.actor, deadline_ms, empty, encode_head(head)
+    cdef Expiry expiry
+    cdef bint empty = lifetime(head, &expiry)
+    return head.hlc, head.actor, expiry.word, empty, encode_head(head)
 
 
 cdef uint64_t age_of(Head head, Item item) noexcept:
@@ -463,7 +482,7 @@ cdef bytes encode_head(Head head):
     cdef Item item
     cdef bytes subkey
     cdef dict items, actors = None         # {actor: its number}; None while all is of the birth's
-    cdef bint timed = head.deadline_ms != 0 or head.ttl_hlc != 0
+    cdef bint timed = has_expiry(head.expiry) or head.ttl_hlc != 0
     cdef Origin origin = head.origin
     cdef uint64_t witness = head.witness | <uint64_t>(origin is not None) << ORIGIN_BIT
     cdef bint checked = head.generation != 0 or witness != 0
@@ -499,7 +518,7 @@ cdef bytes encode_head(Head head):
         at = put_clock(at, head.cover)
     if timed:
         at = put_dot(at, Dot(head.ttl_hlc, head.ttl_actor))
-        at = put_u64(put_dot(at, Dot(head.ttl_birth_hlc, head.ttl_birth_actor)), head.deadline_ms)
+        at = put_u64(put_dot(at, Dot(head.ttl_birth_hlc, head.ttl_birth_actor)), head.expiry.word)
     if checked:
         at = put_u64(put_number(put_number(at, head.generation), witness), head.checksum)
     if origin is not None:
@@ -574,7 +593,7 @@ cdef Head take_head(Input* source, uint64_t hlc, uint64_t actor):
         head.ttl_hlc, head.ttl_actor = dot.hlc, dot.actor
         take_dot(source, &dot)
         head.ttl_birth_hlc, head.ttl_birth_actor = dot.hlc, dot.actor
-        head.deadline_ms = take_u64(source)
+        head.expiry.word = take_u64(source)
     if flags & CHECKED:
         head.generation, witness = take_number(source), take_number(source)
         head.witness, head.checksum = <uint32_t>witness, take_u64(source)

@@ -16,6 +16,7 @@ Tried in tests/property/test_collection_histories.py, with each rule broken once
 
 from cluster.versions.count cimport adds_up, count_after, with_others
 from cluster.versions.head import fields_end_ms, witness_of
+from cluster.versions.expiry cimport deadline_or_never, has_passed
 from cluster.versions.head cimport (
     ALL, NO_NODE, CoverMemo, Item, Origin, cover_at, covers, exists, is_alone, is_covered, is_timed, lives,
     make_item)
@@ -107,7 +108,7 @@ cdef Head copy_of(Head head):
 
 
 cdef void take_ttl(Head head, Head source) noexcept:
-    head.ttl_hlc, head.ttl_actor, head.deadline_ms = source.ttl_hlc, source.ttl_actor, source.deadline_ms
+    head.ttl_hlc, head.ttl_actor, head.expiry = source.ttl_hlc, source.ttl_actor, source.expiry
     head.ttl_birth_hlc, head.ttl_birth_actor = source.ttl_birth_hlc, source.ttl_birth_actor
 
 
@@ -172,8 +173,8 @@ cdef tuple location_order(Head head):
 cdef int keep_expired(Head joined, Head old, Head new) except -1:
     """A large collection has expired, and a replica that had purged its head has created the key anew.
     That makes the expiry final, as `born` does: a later deadline must not bring back its items."""
-    if old.spread and not new.spread and 0 < old.deadline_ms <= new.birth_hlc >> 16:
-        joined.cover = join_clocks(joined.cover, cover_at(old, old.deadline_ms))
+    if old.spread and not new.spread and has_passed(old.expiry, new.birth_hlc >> 16):
+        joined.cover = join_clocks(joined.cover, cover_at(old, deadline_or_never(old.expiry)))
     return 0
 
 
@@ -321,7 +322,7 @@ cpdef Head expire(Head head, uint64_t deadline_ms, uint64_t hlc, uint64_t actor)
     if deadline_ms:
         for added_hlc in head.adds.values():
             deadline_ms = max(deadline_ms, (added_hlc >> 16) + 1)
-    timed.hlc, timed.actor, timed.deadline_ms = hlc, actor | 1, deadline_ms
+    timed.hlc, timed.actor, timed.expiry.word = hlc, actor | 1, deadline_ms
     timed.ttl_hlc, timed.ttl_actor = hlc, actor
     timed.ttl_birth_hlc, timed.ttl_birth_actor = head.birth_hlc, head.birth_actor
     if deadline_ms and not is_timed(timed, head.cover):

@@ -5,6 +5,7 @@ whatever shows values or changes deadlines passes it by, at any time of any cloc
 counters take it for the version that it was.
 """
 
+from cluster.versions.expiry cimport Expiry
 from cluster.versions.sibling cimport Sibling
 from libc.stdint cimport uint64_t
 
@@ -12,13 +13,13 @@ cdef enum:
     MARKER_DEADLINE_MS_MIN = 2         # 1 is that of a hint that was handed over
 
 
-cdef inline bint is_delete(bint tombstone, uint64_t deadline_ms) noexcept nogil:
+cdef inline bint is_delete(bint tombstone, Expiry expiry) noexcept nogil:
     """Return whether a version of a string with these fields is a tombstone and no marker."""
-    return tombstone and deadline_ms < MARKER_DEADLINE_MS_MIN
+    return tombstone and expiry.word < MARKER_DEADLINE_MS_MIN
 
 
 cdef inline bint is_marker(Sibling sibling) noexcept:
-    return sibling.tombstone and sibling.deadline_ms >= MARKER_DEADLINE_MS_MIN
+    return sibling.tombstone and sibling.expiry.word >= MARKER_DEADLINE_MS_MIN
 
 
 cdef inline bint lacks_live_value(tuple siblings, tuple equal_siblings, uint64_t now_ms) except -1:

@@ -1,3 +1,4 @@
+from cluster.versions.expiry cimport Expiry, has_expiry
 from cluster.versions.fields cimport Dot, Input, same, u64_at
 from cluster.versions.head cimport ALL
 from cluster.versions.row cimport Row
@@ -18,7 +19,8 @@ cdef struct Clock:
 
 cdef struct Opened:            # `items` and `size`: those that were not taken yet
     Dot newest, birth, ttl, ttl_birth
-    uint64_t deadline_ms, generation, origin_hlc
+    Expiry expiry
+    uint64_t generation, origin_hlc
     uint8_t tag, level
     bint counted
     Clock adds, cover
@@ -138,7 +140,7 @@ cdef inline bint is_live(const Opened* head, const Item* item) noexcept nogil:
 
 cdef inline bint is_timed(const Opened* head, bint has_live_item) noexcept nogil:
     """Return whether the deadline of a small collection counts (head.is_timed)."""
-    return head.deadline_ms != 0 and (not covers(&head.cover, head.ttl_birth) or (
+    return has_expiry(head.expiry) and (not covers(&head.cover, head.ttl_birth) or (
         has_live_item and head.tag == c"l" and same(head.ttl_birth, head.birth)))
 
 

@@ -43,11 +43,11 @@ cdef bint open_any_head(const Row* row, Opened* out) except -1 nogil:
     elif not take_clock(&source, &out.cover):
         return False
     out.ttl = out.ttl_birth = Dot(0, 0)
-    out.deadline_ms = 0
+    out.expiry.word = 0
     if flags & HAS_TTL:
         take_dot(&source, &out.ttl)
         take_dot(&source, &out.ttl_birth)
-        out.deadline_ms = take_u64(&source)
+        out.expiry.word = take_u64(&source)
     out.generation = out.origin_hlc = 0
     if flags & CHECKED:
         if not flags & SPREAD:

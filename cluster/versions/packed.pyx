@@ -16,6 +16,7 @@ For any other head the writing functions return None, and the caller decodes it 
 
 from cluster.versions.fields import Malformed
 from cluster.versions.head import DamagedHead
+from cluster.versions.expiry cimport deadline_or_never, has_passed
 from cluster.versions.fields cimport (
     Dot, number_bytes, pass_text, put_dot, put_number, put_text, put_u64, take_number, take_u64, text_bytes)
 from cluster.versions.head cimport ALL, FRESH, HAS_TTL, HEAD_VERSION, is_spread
@@ -65,8 +66,8 @@ cdef bint open_packed(const Row* row, uint64_t now_ms, Packed* packed) except -1
     except Malformed as error:
         raise DamagedHead(error) from None
     packed.first, packed.stored = head.items.at, head.size
-    if head.deadline_ms <= now_ms and is_timed(head, True):        # only later adds have outlived it
-        return advance(&head.cover, ALL, (head.deadline_ms << 16) - 1)
+    if has_passed(head.expiry, now_ms) and is_timed(head, True):    # only later adds have outlived it
+        return advance(&head.cover, ALL, (deadline_or_never(head.expiry) << 16) - 1)
     return True
 
 

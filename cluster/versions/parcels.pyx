@@ -10,6 +10,7 @@ annotation of a causal record is the local clock tick of its merge, nobody else'
 """
 
 from cluster.versions.fields import Malformed
+from cluster.versions.expiry cimport has_expiry
 from cluster.versions.fields cimport put_number, put_u64, take_byte, take_number, take_u64
 from cluster.versions.version cimport Version, version_from
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -46,12 +47,12 @@ cdef int pack(Buffer* to, const char* key, uint32_t key_bytes, const Row* row) e
     cdef char* at
     reserve(to, FIXED_BYTES + 20 + key_bytes + row.value_bytes)
     at = to.at + to.used
-    at[0] = <char>((TOMBSTONE if row.tombstone else 0) | (HAS_DEADLINE if row.deadline_ms else 0)
+    at[0] = <char>((TOMBSTONE if row.tombstone else 0) | (HAS_DEADLINE if has_expiry(row.expiry) else 0)
                    | (HAS_ANNOTATION if annotated else 0))
     at = put_number(put_number(at + 1, key_bytes), row.value_bytes)
     at = put_u64(put_u64(at, row.hlc), row.actor)
-    if row.deadline_ms:
-        at = put_u64(at, row.deadline_ms)
+    if has_expiry(row.expiry):
+        at = put_u64(at, row.expiry.word)
     if annotated:
         at = put_u64(at, row.annotation)
     memcpy(at, key, key_bytes)
@@ -66,7 +67,7 @@ cdef int unpack(Input* source, const char** key, uint32_t* key_bytes, Row* out) 
     cdef Py_ssize_t key_size = take_size(source)
     cdef Py_ssize_t value_size = take_size(source)
     out.hlc, out.actor = take_u64(source), take_u64(source)
-    out.deadline_ms = take_u64(source) if flags & HAS_DEADLINE else 0
+    out.expiry.word = take_u64(source) if flags & HAS_DEADLINE else 0
     out.annotation = take_u64(source) if flags & HAS_ANNOTATION else 0
     out.tombstone = flags & TOMBSTONE
     if out.hlc == 0 or key_size < 3 or source.end - source.at < key_size + value_size:

@@ -7,6 +7,7 @@ key yet. joining.pyx has the same rule for the items of small collections.
 
 from cluster.versions.count cimport with_others
 from cluster.versions.digest cimport Digested, digest_row
+from cluster.versions.expiry cimport deadline_or_never
 from cluster.versions.fields cimport below
 from cluster.versions.head cimport is_head, is_spread
 from cluster.versions.sibling cimport Sibling, added_up
@@ -27,7 +28,8 @@ cdef bint is_outlived(const Row* old, uint64_t new_hlc, uint64_t verified_hlc) e
     `joining.join`, since its items lie elsewhere."""
     cdef Digested digested
     cdef uint64_t line_hlc = min(new_hlc, verified_hlc)
-    if not (old.actor & 1 and old.hlc < line_hlc and old.deadline_ms) or (is_head(old) and is_spread(old)):
+    if not (old.actor & 1 and old.hlc < line_hlc and deadline_or_never(old.expiry)) or (
+            is_head(old) and is_spread(old)):
         return False
     digest_row(b"", 0, old, line_hlc, &digested)
     return digested.ripe_hlc < line_hlc
@@ -65,5 +67,5 @@ cdef State without_purged(State state, State whole, uint64_t line_hlc):
 
 cdef Sibling as_written(Sibling number):
     value, count = with_others(number.value, number.count, [])
-    return Sibling(number.hlc, number.actor, value, number.tombstone, number.deadline_ms, number.annotation,
+    return Sibling(number.hlc, number.actor, value, number.tombstone, number.expiry.word, number.annotation,
                    count, number.is_kept)

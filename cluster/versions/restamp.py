@@ -51,7 +51,7 @@ class Restamp:
             Context((changed[seen.horizon_hlc], seen.horizon_actor),
                     [(actor, changed[hlc]) for actor, hlc in seen.clock],
                     [(changed[hlc], actor) for hlc, actor in seen.cloud]),
-            [Sibling(changed[one.hlc], one.actor, one.value, one.tombstone, one.deadline_ms,
+            [Sibling(changed[one.hlc], one.actor, one.value, one.tombstone, one.expiry_word,
                      self.annotation(one.hlc, one.annotation), one.count, one.is_kept)
              for one in state.siblings])
 

@@ -6,6 +6,7 @@ False for any other record, and `state.put` then has to do it. Both give the sam
 """
 
 from cluster.versions.count cimport count_after
+from cluster.versions.expiry cimport deadline_or_never, expiry_from, has_passed
 from cluster.versions.fields cimport Dot, Input, put_dot, take_byte, take_count, take_dot, take_number
 from cluster.versions.lone cimport LONE, take_lone
 from cluster.versions.marker cimport is_delete
@@ -43,7 +44,7 @@ cdef bint rewrite(Version version, const Row* there, bint adds, uint64_t now_ms)
         return False
     cdef bytes new_count = count_of(&old if there != NULL else NULL, count, version, now_ms) if adds else b""
     encode(version, make_sibling(version.hlc, version.actor, version.value, version.tombstone,
-                                 version.deadline_ms, 0, new_count), rest)
+                                 version.expiry, 0, new_count), rest)
     return True
 
 
@@ -55,8 +56,8 @@ cdef bint retime(Version version, uint64_t deadline_ms) except -1:
     version.lend(&row)
     if not take_only(&row, &own, &count, &rest) or own.annotation or own.tombstone:
         return False
-    encode(version, make_sibling(own.hlc, own.actor, own.value[:own.value_bytes], False, deadline_ms, 0,
-                                 text_of(count)), rest)
+    encode(version, make_sibling(own.hlc, own.actor, own.value[:own.value_bytes], False,
+                                 expiry_from(deadline_ms), 0, text_of(count)), rest)
     return True
 
 
@@ -82,10 +83,11 @@ cdef bytes count_of(const Unwrapped* old, Input count, Version version, uint64_t
     """Return what `state.count_on` does."""
     if old == NULL:
         return count_after(None, b"", 0, 0, version.value, version.actor, False)
-    if is_delete(old.tombstone, old.deadline_ms):
+    if is_delete(old.tombstone, old.expiry):
         return count_after(None, b"", old.hlc, old.actor, version.value, version.actor, False)
-    if old.tombstone or 0 < old.deadline_ms <= now_ms:
-        return count_after(None, b"", old.deadline_ms << 16, 0, version.value, version.actor, False)
+    if old.tombstone or has_passed(old.expiry, now_ms):
+        return count_after(None, b"", deadline_or_never(old.expiry) << 16, 0, version.value, version.actor,
+                           False)
     return count_after(old.value[:old.value_bytes], text_of(count), old.hlc, old.actor, version.value,
                        version.actor, False)
 
@@ -97,8 +99,8 @@ cdef int encode(Version version, Sibling sibling, Input rest) except -1:
     cdef char* at = text
     at[0], at[1] = STATE_VERSION, 1
     memcpy(put_sibling(at + HEADER_BYTES, sibling), rest.at, rest.end - rest.at)
-    version.tombstone = is_delete(sibling.tombstone, sibling.deadline_ms)
-    version.value, version.deadline_ms = text, 0 if version.tombstone else sibling.deadline_ms
+    version.tombstone = is_delete(sibling.tombstone, sibling.expiry)
+    version.value, version.expiry = text, expiry_from(0) if version.tombstone else sibling.expiry
     return 0
 
 

@@ -1,3 +1,4 @@
+from cluster.versions.expiry cimport Expiry, is_mark
 from libc.stdint cimport uint32_t, uint64_t
 
 # An actor's causal version covers all its earlier ones. Commands of different logs, or of none, do not see
@@ -12,7 +13,7 @@ cdef struct Row:
     uint32_t value_bytes
     uint64_t hlc
     uint64_t actor
-    uint64_t deadline_ms
+    Expiry expiry
     uint64_t annotation
     bint tombstone
 
@@ -20,3 +21,8 @@ cdef struct Row:
 cdef inline uint64_t newest_in(const Row* row) noexcept nogil:
     """The latest timestamp of a version. (The annotation of a causal state is its replica's own.)"""
     return row.hlc if row.actor & 1 or row.annotation < row.hlc else row.annotation
+
+
+cdef inline bint is_held(const Row* row) noexcept nogil:
+    """Return whether a transaction holds the key of a record. A record has the mark of any sibling."""
+    return is_mark(row.expiry)

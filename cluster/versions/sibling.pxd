@@ -1,3 +1,4 @@
+from cluster.versions.expiry cimport Expiry
 from cluster.versions.fields cimport Dot, Input
 from cluster.versions.row cimport Row
 from libc.stdint cimport uint32_t, uint64_t
@@ -14,7 +15,7 @@ cdef struct Unwrapped:
     uint32_t value_bytes
     uint64_t hlc
     uint64_t actor
-    uint64_t deadline_ms
+    Expiry expiry
     uint64_t annotation
     bint tombstone
 
@@ -23,11 +24,12 @@ cdef inline void unwrap_blind(const Row* record, Unwrapped* out) noexcept nogil:
     """Give the only version of a record with an even actor, which has no encoding around its value."""
     out.value, out.value_bytes = record.value, record.value_bytes
     out.hlc, out.actor, out.tombstone = record.hlc, record.actor, record.tombstone
-    out.deadline_ms, out.annotation = record.deadline_ms, record.annotation
+    out.expiry, out.annotation = record.expiry, record.annotation
 
 
 cdef class Sibling:
-    cdef readonly uint64_t hlc, actor, deadline_ms, annotation
+    cdef readonly uint64_t hlc, actor, annotation
+    cdef Expiry expiry
     cdef readonly bytes value, count
     cdef readonly bint tombstone, is_kept
     cpdef bint live(self, uint64_t now_ms) noexcept
@@ -35,7 +37,7 @@ cdef class Sibling:
 cdef inline Dot dot_of(Sibling sibling) noexcept:
     return Dot(sibling.hlc, sibling.actor)
 
-cdef Sibling make_sibling(uint64_t hlc, uint64_t actor, bytes value, bint tombstone, uint64_t deadline_ms,
+cdef Sibling make_sibling(uint64_t hlc, uint64_t actor, bytes value, bint tombstone, Expiry expiry,
                           uint64_t annotation, bytes count)
 cdef Sibling later(Sibling one, Sibling other)
 cdef Sibling as_kept(Sibling sibling)
@@ -46,10 +48,10 @@ cdef int take_sibling(Input* source, Unwrapped* out, Input* counted) except -1 n
 cdef Sibling sibling_of(const Unwrapped* row, const Input* counted)
 
 
-cdef inline bint annotated_later(uint64_t annotation, uint64_t deadline_ms, uint64_t other_annotation,
-                                 uint64_t other_deadline_ms) noexcept:
+cdef inline bint annotated_later(uint64_t annotation, Expiry expiry, uint64_t other_annotation,
+                                 Expiry other_expiry) noexcept:
     """Of two annotations of one dot the later one stays; of two of one moment the one with the later
     deadline, so that replicas that have both do not differ."""
     if annotation != other_annotation:
         return annotation > other_annotation
-    return deadline_ms > other_deadline_ms
+    return expiry.word > other_expiry.word

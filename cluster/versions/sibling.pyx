@@ -13,6 +13,7 @@ merge of the two keeps the value.
 cimport cython
 from cluster.versions.count cimport is_joined, with_others
 from cluster.versions.fields import Malformed
+from cluster.versions.expiry cimport Expiry, checked_deadline, has_expiry, has_passed, lane_in, same_expiry
 from cluster.versions.fields cimport (
     Input, number_bytes, put_dot, put_text, put_u64, raise_malformed, take_byte, take_count, take_dot,
     take_u64, text_bytes)
@@ -39,10 +40,22 @@ cdef class Sibling:
                  uint64_t deadline_ms=0, uint64_t annotation=0, bytes count not None=b"", bint is_kept=False):
         self.hlc, self.actor, self.tombstone, self.is_kept = hlc, actor, tombstone, is_kept
         self.value = b"" if tombstone else value
-        self.deadline_ms, self.annotation, self.count = deadline_ms, annotation, count
+        self.expiry.word, self.annotation, self.count = deadline_ms, annotation, count
 
     cpdef bint live(self, uint64_t now_ms) noexcept:
-        return not self.tombstone and (self.deadline_ms == 0 or self.deadline_ms > now_ms)
+        return not self.tombstone and not has_passed(self.expiry, now_ms)
+
+    @property
+    def deadline_ms(self):
+        return checked_deadline(self.expiry)
+
+    @property
+    def lane(self):
+        return lane_in(self.expiry)
+
+    @property
+    def expiry_word(self):
+        return self.expiry.word
 
     @property
     def is_marker(self):
@@ -57,16 +70,16 @@ cdef class Sibling:
 
     def __repr__(self):
         return (f"Sibling({self.hlc}, {self.actor}, {self.value!r}, {self.tombstone}, "
-                f"{self.deadline_ms}, {self.annotation})")
+                f"{self.expiry.word}, {self.annotation})")
 
 
-cdef Sibling make_sibling(uint64_t hlc, uint64_t actor, bytes value, bint tombstone, uint64_t deadline_ms,
+cdef Sibling make_sibling(uint64_t hlc, uint64_t actor, bytes value, bint tombstone, Expiry expiry,
                           uint64_t annotation, bytes count):
     """`Sibling(...)` without objects for its numbers."""
     cdef Sibling sibling = Sibling.__new__(Sibling)
     if value is None or count is None:
         raise TypeError("value and count are bytes")
-    sibling.hlc, sibling.actor, sibling.deadline_ms, sibling.annotation = hlc, actor, deadline_ms, annotation
+    sibling.hlc, sibling.actor, sibling.expiry, sibling.annotation = hlc, actor, expiry, annotation
     sibling.value, sibling.tombstone, sibling.count = b"" if tombstone else value, tombstone, count
     return sibling
 
@@ -74,7 +87,7 @@ cdef Sibling make_sibling(uint64_t hlc, uint64_t actor, bytes value, bint tombst
 cdef bint equal(Sibling one, Sibling other):
     return one is other or (
         one.hlc == other.hlc and one.actor == other.actor and one.is_kept == other.is_kept
-        and one.deadline_ms == other.deadline_ms and one.annotation == other.annotation
+        and same_expiry(one.expiry, other.expiry) and one.annotation == other.annotation
         and one.count == other.count
         and ((one.tombstone == other.tombstone and one.value == other.value)
              or is_marker(one) or is_marker(other)))
@@ -84,14 +97,14 @@ cdef bint equal(Sibling one, Sibling other):
 
 cdef Sibling later(Sibling one, Sibling other):
     """The same dot twice."""
-    if annotated_later(other.annotation, other.deadline_ms, one.annotation, one.deadline_ms) or (
-            is_marker(one) and one.annotation == other.annotation and one.deadline_ms == other.deadline_ms):
+    if annotated_later(other.annotation, other.expiry, one.annotation, one.expiry) or (
+            is_marker(one) and one.annotation == other.annotation and same_expiry(one.expiry, other.expiry)):
         one, other = other, one
     return as_kept(one) if other.is_kept and not one.is_kept else one
 
 
 cdef Sibling as_kept(Sibling sibling):
-    return Sibling(sibling.hlc, sibling.actor, sibling.value, sibling.tombstone, sibling.deadline_ms,
+    return Sibling(sibling.hlc, sibling.actor, sibling.value, sibling.tombstone, sibling.expiry.word,
                    sibling.annotation, sibling.count, True)
 
 
@@ -106,25 +119,25 @@ cdef tuple added_up(list siblings):
 
 cdef Sibling with_number(Sibling sibling, list counts):
     value, count = with_others(sibling.value, sibling.count, counts)
-    return Sibling(sibling.hlc, sibling.actor, value, False, sibling.deadline_ms, sibling.annotation, count)
+    return Sibling(sibling.hlc, sibling.actor, value, False, sibling.expiry.word, sibling.annotation, count)
 
 
 # -- bytes -------------------------------------------------------------------------------------------
 
 cdef Py_ssize_t sibling_bytes(Sibling sibling):
     cdef Py_ssize_t value_bytes = PyBytes_GET_SIZE(sibling.value)
-    return (sizeof(Dot) + 1 + 8 * (sibling.deadline_ms != 0) + 8 * (sibling.annotation != 0)
+    return (sizeof(Dot) + 1 + 8 * has_expiry(sibling.expiry) + 8 * (sibling.annotation != 0)
             + (text_bytes(sibling.count) if sibling.count else 0) + number_bytes(value_bytes) + value_bytes)
 
 
 cdef char* put_sibling(char* at, Sibling sibling):
     at = put_dot(at, dot_of(sibling))
-    at[0] = (TOMBSTONE * sibling.tombstone | HAS_DEADLINE * (sibling.deadline_ms != 0)
+    at[0] = (TOMBSTONE * sibling.tombstone | HAS_DEADLINE * has_expiry(sibling.expiry)
              | HAS_ANNOTATION * (sibling.annotation != 0) | HAS_COUNT * (len(sibling.count) != 0)
              | IS_KEPT * sibling.is_kept)
     at += 1
-    if sibling.deadline_ms != 0:
-        at = put_u64(at, sibling.deadline_ms)
+    if has_expiry(sibling.expiry):
+        at = put_u64(at, sibling.expiry.word)
     if sibling.annotation != 0:
         at = put_u64(at, sibling.annotation)
     if sibling.count:
@@ -143,9 +156,9 @@ cdef int take_sibling(Input* source, Unwrapped* out, Input* counted) except -1 n
         with gil:
             raise Malformed(f"unknown flags {flags}")
     out.hlc, out.actor, out.tombstone = dot.hlc, dot.actor, flags & TOMBSTONE
-    out.deadline_ms = take_u64(source) if flags & HAS_DEADLINE else 0
+    out.expiry.word = take_u64(source) if flags & HAS_DEADLINE else 0
     out.annotation = take_u64(source) if flags & HAS_ANNOTATION else 0
-    if (flags & HAS_DEADLINE and out.deadline_ms == 0) or (
+    if (flags & HAS_DEADLINE and not has_expiry(out.expiry)) or (
             flags & HAS_ANNOTATION and out.annotation == 0):
         raise_malformed(b"a deadline or an annotation of 0")
     counted.at = counted.end = source.at
@@ -165,5 +178,5 @@ cdef int take_sibling(Input* source, Unwrapped* out, Input* counted) except -1 n
 
 
 cdef Sibling sibling_of(const Unwrapped* row, const Input* counted):
-    return make_sibling(row.hlc, row.actor, row.value[:row.value_bytes], row.tombstone, row.deadline_ms,
+    return make_sibling(row.hlc, row.actor, row.value[:row.value_bytes], row.tombstone, row.expiry,
                         row.annotation, (<const char*>counted.at)[:counted.end - counted.at])

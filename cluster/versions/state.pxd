@@ -1,4 +1,5 @@
 from cluster.versions.context cimport Context
+from cluster.versions.expiry cimport has_passed
 from cluster.versions.head cimport Head, is_head
 from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Sibling, Unwrapped, unwrap_blind
@@ -56,4 +57,4 @@ cdef inline bint take_shown(const Row* record, uint64_t now_ms, Unwrapped* out) 
     """As `unwrap`, and return whether plain GET shows that version: it does unless it is a tombstone or past
     its deadline. (`live` says it of a State.)"""
     unwrap(record, out)
-    return not out.tombstone and (out.deadline_ms == 0 or out.deadline_ms > now_ms)
+    return not out.tombstone and not has_passed(out.expiry, now_ms)

@@ -45,8 +45,8 @@ from cluster.versions.context import EMPTY, BadContext, parse_context, trim
 from cluster.versions.count cimport adds_up, count_after, is_joined
 from cluster.versions.context cimport context_bytes, join, put_context, take_context, with_pair
 from cluster.errors import StoreError
-from cluster.versions.expiry cimport is_mark
 from cluster.versions.head import DamagedHead
+from cluster.versions.expiry cimport Expiry, deadline_or_never, expiry_from, has_expiry, is_mark, same_expiry
 from cluster.versions.head cimport HEAD_VERSION, encode_head, head_digest, lifetime, read_head, same_head
 from cluster.versions.joining import over_text
 from cluster.versions.joining cimport join as join_heads
@@ -196,11 +196,11 @@ cdef State merge_heads(State one, State other):
 
 cpdef State state_of_head(Head head):
     """A collection as a state."""
-    cdef uint64_t deadline_ms
-    cdef bint empty = lifetime(head, &deadline_ms)
+    cdef Expiry expiry
+    cdef bint empty = lifetime(head, &expiry)
     cdef Dot dot = Dot(head.hlc, head.actor)
     cdef State state = make_state(
-        with_pair(NOTHING_SEEN, dot), (make_sibling(head.hlc, head.actor, b"", empty, deadline_ms, 0, b""),))
+        with_pair(NOTHING_SEEN, dot), (make_sibling(head.hlc, head.actor, b"", empty, expiry, 0, b""),))
     state.head = head
     return state
 
@@ -212,7 +212,8 @@ cpdef State blind(uint64_t hlc, uint64_t actor, bytes value, bint tombstone=Fals
         raise ValueError(f"({hlc}, {actor}) is not the dot of a blind write")
     cdef Context seen = Context.__new__(Context)
     seen.horizon = Dot(hlc, actor)
-    return make_state(seen, (make_sibling(hlc, actor, value, tombstone, deadline_ms, annotation, b""),))
+    return make_state(
+        seen, (make_sibling(hlc, actor, value, tombstone, expiry_from(deadline_ms), annotation, b""),))
 
 
 cpdef State put(State local, Context context, uint64_t hlc, uint64_t actor, bytes value,
@@ -231,7 +232,7 @@ cpdef State put(State local, Context context, uint64_t hlc, uint64_t actor, byte
         local = State()                # a younger string takes the place of a collection
     if not below(local.seen.greatest(), dot) or not below(context.greatest(), dot):
         raise ValueError("a causal write needs a dot greater than all that it has seen")
-    sibling = make_sibling(hlc, actor, value, tombstone, deadline_ms, 0, count)
+    sibling = make_sibling(hlc, actor, value, tombstone, expiry_from(deadline_ms), 0, count)
     if context is local.seen and siblings_max > 0 and not is_joined(count):    # it replaces all that is there
         return make_state(with_pair(context, dot), (sibling,))
     cdef list kept = [sibling]
@@ -255,14 +256,14 @@ cpdef bytes count_on(State state, bytes value, uint64_t actor, uint64_t now_ms):
     if first.tombstone and (state.head is not None or not is_marker(first)):
         return count_after(None, b"", first.hlc, first.actor, value, actor, False)
     # Both sides of a cut see it expire, whatever they have added to it.
-    return count_after(None, b"", first.deadline_ms << 16, 0, value, actor, False)
+    return count_after(None, b"", deadline_or_never(first.expiry) << 16, 0, value, actor, False)
 
 
 def overruled(State state, uint64_t now_ms):
     """The siblings of which nothing is left in a value that is made from the one that plain GET shows."""
     cdef Sibling first = winner(state), sibling
     return [sibling for sibling in state.siblings[1:]
-            if is_delete(sibling.tombstone, sibling.deadline_ms)
+            if is_delete(sibling.tombstone, sibling.expiry)
             or (sibling.live(now_ms) and not adds_up(first.count, sibling.count))]
 
 
@@ -332,8 +333,8 @@ cpdef uint64_t digest(State state) noexcept:
         folded = fold(fold(folded, seen.strays[i].hlc), seen.strays[i].actor)
     for sibling in state.siblings:
         folded = fold(fold(folded, sibling.hlc), sibling.actor)
-        folded = fold(fold(folded, sibling.deadline_ms), sibling.annotation)
-        folded = fold(folded, is_delete(sibling.tombstone, sibling.deadline_ms) | sibling.is_kept << 1)
+        folded = fold(fold(folded, sibling.expiry.word), sibling.annotation)
+        folded = fold(folded, is_delete(sibling.tombstone, sibling.expiry) | sibling.is_kept << 1)
     return folded
 
 
@@ -511,7 +512,7 @@ cdef bint supersedes(const Row* there, const Row* row, Py_ssize_t entries_max) e
     cdef Dot horizon
     try:
         if not take_lone(row, &new, &count, &seen) or new.annotation or (
-                new.deadline_ms != row.deadline_ms or new.tombstone or row.tombstone):
+                not same_expiry(new.expiry, row.expiry) or new.tombstone or row.tombstone):
             return False
         if there == NULL and is_nothing(seen):
             return True
@@ -566,7 +567,7 @@ def winner_row(bytes text not None):
     """`read_winner` for Python: (hlc, actor, deadline_ms, annotation, tombstone, value)."""
     cdef Unwrapped row
     read_winner(PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text), &row)
-    return (row.hlc, row.actor, row.deadline_ms, row.annotation, bool(row.tombstone),
+    return (row.hlc, row.actor, row.expiry.word, row.annotation, bool(row.tombstone),
             row.value[:row.value_bytes])
 
 
@@ -581,7 +582,7 @@ cpdef tuple to_record(State state):
     blind record, a tick of the clock for others, so that of two merges the later one stays."""
     cdef Row row
     cdef bytes value = record_of(state, &row)
-    return row.hlc, row.actor, row.deadline_ms, row.tombstone, value
+    return row.hlc, row.actor, row.expiry.word, row.tombstone, value
 
 
 cdef bytes record_of(State state, Row* out):
@@ -592,19 +593,19 @@ cdef bytes record_of(State state, Row* out):
         raise ValueError("an empty state is not stored")
     out.hlc, out.actor, out.annotation = first.hlc, first.actor, 0
     if state.head is not None:
-        out.deadline_ms, out.tombstone = first.deadline_ms, first.tombstone
+        out.expiry, out.tombstone = first.expiry, first.tombstone
         return encode_head(state.head)
     if not first.actor & 1:
-        out.deadline_ms, out.tombstone, out.annotation = first.deadline_ms, first.tombstone, first.annotation
+        out.expiry, out.tombstone, out.annotation = first.expiry, first.tombstone, first.annotation
         return first.value
-    out.deadline_ms, out.tombstone = 0, True
+    out.expiry.word, out.tombstone = 0, True
     for sibling in state.siblings:
-        if is_mark(sibling.deadline_ms):
-            out.deadline_ms, out.tombstone = sibling.deadline_ms, False
+        if is_mark(sibling.expiry):
+            out.expiry, out.tombstone = sibling.expiry, False
             break
-        if not is_delete(sibling.tombstone, sibling.deadline_ms):
-            out.tombstone, endless = False, endless or sibling.deadline_ms == 0
-            out.deadline_ms = 0 if endless else max(out.deadline_ms, sibling.deadline_ms)
+        if not is_delete(sibling.tombstone, sibling.expiry):
+            out.tombstone, endless = False, endless or not has_expiry(sibling.expiry)
+            out.expiry.word = 0 if endless else max(out.expiry.word, deadline_or_never(sibling.expiry))
     return encode(state)
 
 
@@ -622,7 +623,7 @@ cdef State state_of(const Row* row):
     """The same of a Row."""
     cdef State state
     if not row.actor & 1:
-        return blind(row.hlc, row.actor, row.value[:row.value_bytes], row.tombstone, row.deadline_ms,
+        return blind(row.hlc, row.actor, row.value[:row.value_bytes], row.tombstone, row.expiry.word,
                      row.annotation)
     if row.value_bytes and row.value[0] == HEAD_VERSION:
         try:

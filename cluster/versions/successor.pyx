@@ -10,6 +10,7 @@ so are numbers that two sides have added to.
 
 from cluster.versions.count cimport has_counted
 from cluster.versions.fields import Malformed
+from cluster.versions.expiry cimport has_passed
 from cluster.versions.fields cimport Input, below, same, same_text, take_byte, take_count, u64_at
 from cluster.versions.opened cimport (
     Clock, Item, Opened, at_node, covers, is_live, is_ripe, lent, open_any_head, take_item)
@@ -188,7 +189,7 @@ cdef bint succeeds(const Row* there, const Row* row, uint64_t line_hlc) except -
             return False
         if new.ttl.hlc < line_hlc and not same(new.ttl, old.ttl):
             return False
-        if line_hlc and new.deadline_ms and new.deadline_ms <= line_hlc >> 16:
+        if line_hlc and has_passed(new.expiry, line_hlc >> 16):
             return False
         return is_within(&old.adds, &new.adds) and is_within(&old.cover, &new.cover) and (
             items_succeed(&old, &new, line_hlc) and rest_succeeds(&old, &new, line_hlc))

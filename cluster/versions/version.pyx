@@ -2,7 +2,7 @@
 
     key                stored key (placement/keys.pyx); of a hint: that of the hint
     hlc, actor         its dot. Bit 0 of the actor: the value is a causal state (state.pyx)
-    deadline_ms        since 1970, 0: none
+    expiry             its deadline or mark (expiry.pxd)
     annotation         when the deadline was changed last, 0: never since the write
     tombstone, value   a delete has no value, unless it is causal
 
@@ -11,6 +11,7 @@ has the fields.
 """
 
 cimport cython
+from cluster.versions.expiry cimport checked_deadline, lane_in
 from cluster.versions.row cimport newest_in
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t
@@ -21,13 +22,13 @@ cdef class Version:
     def __init__(self, bytes key not None, uint64_t hlc, uint64_t actor, uint64_t deadline_ms=0,
                  uint64_t annotation=0, bint tombstone=False, bytes value not None=b""):
         self.key, self.hlc, self.actor = key, hlc, actor
-        self.deadline_ms, self.annotation = deadline_ms, annotation
+        self.expiry.word, self.annotation = deadline_ms, annotation
         self.tombstone, self.value = tombstone, value
 
     cdef int lend(self, Row* row) except -1:
         """The Row of it, which borrows the value."""
         row.hlc, row.actor, row.tombstone = self.hlc, self.actor, self.tombstone
-        row.deadline_ms, row.annotation = self.deadline_ms, self.annotation
+        row.expiry, row.annotation = self.expiry, self.annotation
         row.value, row.value_bytes = PyBytes_AS_STRING(self.value), <uint32_t>PyBytes_GET_SIZE(self.value)
         return 0
 
@@ -36,12 +37,24 @@ cdef class Version:
         cdef Version other = Version.__new__(Version)
         other.key, other.value, other.tombstone = key, self.value, self.tombstone
         other.hlc, other.actor = self.hlc, self.actor
-        other.deadline_ms, other.annotation = self.deadline_ms, self.annotation
+        other.expiry, other.annotation = self.expiry, self.annotation
         return other
 
     def stamped(self, uint64_t hlc, uint64_t actor):
         """The same under another dot."""
-        return Version(self.key, hlc, actor, self.deadline_ms, self.annotation, self.tombstone, self.value)
+        return Version(self.key, hlc, actor, self.expiry.word, self.annotation, self.tombstone, self.value)
+
+    @property
+    def deadline_ms(self):
+        return checked_deadline(self.expiry)
+
+    @property
+    def lane(self):
+        return lane_in(self.expiry)
+
+    @property
+    def expiry_word(self):
+        return self.expiry.word
 
     @property
     def newest_hlc(self):
@@ -57,8 +70,8 @@ cdef class Version:
 
     @property
     def fields(self):
-        """(hlc, actor, deadline_ms, annotation, tombstone, value), as state.from_record takes them."""
-        return self.hlc, self.actor, self.deadline_ms, self.annotation, self.tombstone, self.value
+        """(hlc, actor, expiry_word, annotation, tombstone, value), as state.from_record takes them."""
+        return self.hlc, self.actor, self.expiry.word, self.annotation, self.tombstone, self.value
 
     def __eq__(self, other):
         return (isinstance(other, Version) and self.key == (<Version>other).key
@@ -73,5 +86,5 @@ cdef Version version_from(bytes key, const Row* row):
     cdef Version version = Version.__new__(Version)
     version.key, version.value = key, row.value[:row.value_bytes]
     version.hlc, version.actor, version.tombstone = row.hlc, row.actor, row.tombstone
-    version.deadline_ms, version.annotation = row.deadline_ms, row.annotation
+    version.expiry, version.annotation = row.expiry, row.annotation
     return version

@@ -279,7 +279,7 @@ class ExpiryVotes(PeerProtocol):
         if request is None or not request.succeeded:
             self.doubts.append(expiry)
             self.retry_ms = self.env.monotonic_ms + RETRY_MS
-        elif request.found and request.deadline_ms == expiry[1]:
+        elif request.found and request.expiry_word == expiry[1]:
             if not (request.tombstone and request.actor & 1):      # a blind one with a deadline is a marker
                 self.verdicts.append(expiry)
 

@@ -18,9 +18,8 @@ from cluster.requests.coordinator cimport Coordinator
 from cluster.requests.reads cimport Read, lend
 from cluster.requests.request cimport Request, Sink
 from cluster.storage.store cimport FOUND, PENDING
-from cluster.versions.expiry cimport is_held
 from cluster.versions.head cimport is_head
-from cluster.versions.row cimport Row
+from cluster.versions.row cimport Row, is_held
 from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state cimport take_shown
 from libc.stdint cimport uint64_t

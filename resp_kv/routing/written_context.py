@@ -31,7 +31,7 @@ class LastStamp(Sink):  # type: ignore[misc]  # a compiled class without a stub
         write = self.write
         dots = [(sibling.hlc, sibling.actor) for sibling in siblings_in(read)
                 if not sibling.actor & 1 and not sibling.tombstone
-                and (sibling.value, sibling.deadline_ms) == (write.value, write.deadline_ms)]
+                and (sibling.value, sibling.expiry_word) == (write.value, write.deadline_ms)]
         self.then(*max([*dots, (write.hlc, write.actor)]))
 
 
@@ -40,7 +40,7 @@ def siblings_in(read: Any) -> tuple[Any, ...]:
     if not (read.succeeded and read.found):
         return ()
     try:
-        return tuple(from_record(read.hlc, read.actor, read.deadline_ms, read.annotation, read.tombstone,
+        return tuple(from_record(read.hlc, read.actor, read.expiry_word, read.annotation, read.tombstone,
                                  read.value).siblings)
     except DamagedState:
         return ()

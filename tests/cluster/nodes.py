@@ -278,7 +278,7 @@ class Nodes:
         request = asked.request
         if not request.found:
             return None
-        return from_record(request.hlc, request.actor, request.deadline_ms, request.annotation,
+        return from_record(request.hlc, request.actor, request.expiry_word, request.annotation,
                            request.tombstone, request.value)
 
 

@@ -370,7 +370,7 @@ def check_converged(key, at_us):
 def unless_ripe(state, line_hlc):
     """Nothing, if the state is deleted or expired, all of it below the line."""
     for sibling in state.siblings:
-        expired = 0 < sibling.deadline_ms <= line_hlc >> 16
+        expired = 0 < sibling.expiry_word <= line_hlc >> 16
         is_deleted = sibling.tombstone and (state.head is not None or not sibling.is_marker)
         if max(sibling.hlc, sibling.annotation) >= line_hlc or not (is_deleted or expired):
             return state

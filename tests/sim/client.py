@@ -186,7 +186,7 @@ class Client:
     def note_state(self, operation):
         siblings = operation.seen.siblings
         operation.siblings = operation.key.siblings_of(operation.seen)
-        operation.deadlines = {(one.hlc, one.actor): (one.deadline_ms, one.annotation) for one in siblings}
+        operation.deadlines = {(one.hlc, one.actor): (one.expiry_word, one.annotation) for one in siblings}
         operation.shown = siblings[0].value if siblings else b""
 
     def make_read(self, operation):

@@ -219,7 +219,7 @@ class ObservedNode(ServingNode):
 def note_seen(operation, request):
     if request is not None and request.succeeded and operation.seen is None:
         operation.seen = State() if not request.found else from_record(
-            request.hlc, request.actor, request.deadline_ms, request.annotation, request.tombstone,
+            request.hlc, request.actor, request.expiry_word, request.annotation, request.tombstone,
             request.value)
 
 

@@ -10,6 +10,7 @@ they mark nothing, and a DEL replaces concurrent writes as well.
 """
 
 from cluster.storage.store cimport ABSENT, FOUND, PENDING
+from cluster.versions.expiry cimport deadline_or_never
 from cluster.versions.head cimport is_head, read_head
 from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state cimport take_shown, unwrap
@@ -222,9 +223,9 @@ cdef int64_t deadline_of(const Row* row) except -1:
     """Return the deadline of a live key as TTL shows it, 0 for none."""
     cdef Unwrapped string
     if is_head(row):
-        return key_deadline_ms(read_head(row)) if is_summarized(row) else row.deadline_ms
+        return key_deadline_ms(read_head(row)) if is_summarized(row) else deadline_or_never(row.expiry)
     unwrap(row, &string)
-    return string.deadline_ms
+    return deadline_or_never(string.expiry)
 
 
 DEL = compiled(delete)

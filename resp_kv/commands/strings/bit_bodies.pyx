@@ -1,6 +1,7 @@
 """The bodies of SETBIT, GETBIT and BITCOUNT. Their rows are in bits.py."""
 
 from cluster.storage.store cimport PENDING
+from cluster.versions.expiry cimport deadline_or_never
 from cluster.versions.sibling cimport Unwrapped
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport int64_t, uint8_t, uint64_t
@@ -36,7 +37,8 @@ cdef int setbit(Call call) except -1:
     memset(text + old.value_bytes, 0, length - old.value_bytes)
     if before != bit:
         text[offset >> 3] ^= 0x80 >> (offset & 7)
-    call.keyspace.rewrite(call.argv[1].text, call.argv[1].size, value, length, old.deadline_ms, False)
+    call.keyspace.rewrite(call.argv[1].text, call.argv[1].size, value, length,
+                          deadline_or_never(old.expiry), False)
     return DONE
 
 

@@ -5,6 +5,7 @@ remembers the estimates of the sketches that it has counted lately.
 """
 
 from cluster.storage.store cimport ABSENT, PENDING
+from cluster.versions.expiry cimport deadline_or_never
 from cluster.versions.sibling cimport Unwrapped
 from libc.string cimport memcmp
 from resp_kv.commands.call cimport DONE, MUST_WAIT, Call, compiled, count_lookups, word, words
@@ -41,7 +42,7 @@ cdef int pfadd(Call call) except -1:
     if value is None and answer == ABSENT:
         value = EMPTY
     if value is not None:
-        call.keyspace.put(word(call, 1), value, old.deadline_ms, exempt=True)
+        call.keyspace.put(word(call, 1), value, deadline_or_never(old.expiry), exempt=True)
     call.reply.integer(value is not None)
     return DONE
 

@@ -10,6 +10,7 @@ as a plain SET and SETNX, do not mark it.
 
 from cluster.placement.keys cimport PREFIX_BYTES, encode_key
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX, Span
+from cluster.versions.expiry cimport deadline_or_never
 from cluster.versions.head cimport is_head
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport take_shown
@@ -112,11 +113,11 @@ cdef inline int find_in_any_type(Call call, Py_ssize_t index, Unwrapped* string)
         return PENDING
     if answer == FOUND and is_head(&row):
         if call.keyspace.lives(&row):
-            string.deadline_ms = deadline_of(&row)
+            string.expiry.word = deadline_of(&row)
             return COLLECTION
         answer = ABSENT
     if answer == ABSENT or not take_shown(&row, call.keyspace.shared.clock.now_ms, string):
-        answer, string.value, string.value_bytes, string.deadline_ms = ABSENT, b"", 0, 0
+        answer, string.value, string.value_bytes, string.expiry.word = ABSENT, b"", 0, 0
     call.keyspace.mark_seen(key.text, key.size)
     return answer
 
@@ -167,7 +168,7 @@ cdef int set_(Call call) except -1:
     if not is_allowed(call, &options, answer, &old):
         return reply_with(call, answer if options.returns_old else ABSENT, &old)
     if options.lifetime == KEEPTTL and answer != ABSENT:
-        deadline_ms = old.deadline_ms
+        deadline_ms = deadline_or_never(old.expiry)
     if not options.returns_old:
         return store_and_confirm(call, 2, deadline_ms)
     reply_with(call, answer, &old)
@@ -237,7 +238,7 @@ cdef int msetex(Call call) except -1:
             if answer != PENDING:
                 is_refused |= not is_allowed(call, &options, answer, &old)
                 if options.lifetime == KEEPTTL:
-                    deadlines_ms[i // 2 - 1] = old.deadline_ms
+                    deadlines_ms[i // 2 - 1] = deadline_or_never(old.expiry)
     if is_pending:
         return MUST_WAIT
     if not is_refused:
@@ -287,7 +288,7 @@ cdef int getex(Call call) except -1:
     cdef int64_t deadline_ms = deadline_in(call, options.time_at, options.lifetime, "getex")
     if 0 < deadline_ms <= <int64_t>call.keyspace.shared.clock.now_ms:
         call.keyspace.bury(call.argv[1].text, call.argv[1].size)
-    elif deadline_ms or (options.lifetime == PERSIST and string.deadline_ms):
+    elif deadline_ms or (options.lifetime == PERSIST and deadline_or_never(string.expiry)):
         call.keyspace.set_deadline(call.argv[1].text, call.argv[1].size, deadline_ms)
     return DONE
 
@@ -304,7 +305,8 @@ cdef int append(Call call) except -1:
     cdef bytes value = PyBytes_FromStringAndSize(NULL, length)
     memcpy(PyBytes_AS_STRING(value), old.value, old.value_bytes)
     memcpy(PyBytes_AS_STRING(value) + old.value_bytes, tail.text, tail.size)
-    call.keyspace.rewrite(call.argv[1].text, call.argv[1].size, value, length, old.deadline_ms, False)
+    call.keyspace.rewrite(call.argv[1].text, call.argv[1].size, value, length,
+                          deadline_or_never(old.expiry), False)
     call.reply.integer(length)
     return DONE
 
@@ -341,7 +343,7 @@ cdef int add(Call call, int64_t step) except -1:
         raise CommandError("ERR increment or decrement would overflow")
     number += step
     call.keyspace.rewrite(call.argv[1].text, call.argv[1].size, digits, write_number(digits, number),
-                          old.deadline_ms, True)
+                          deadline_or_never(old.expiry), True)
     call.reply.integer(number)
     return DONE
 
@@ -358,7 +360,8 @@ cdef int incrbyfloat(Call call) except -1:
         raise NotAFloat from None
     if total is None:
         raise CommandError("ERR increment would produce NaN or Infinity")
-    call.keyspace.rewrite(call.argv[1].text, call.argv[1].size, total, len(total), old.deadline_ms, True)
+    call.keyspace.rewrite(call.argv[1].text, call.argv[1].size, total, len(total),
+                          deadline_or_never(old.expiry), True)
     call.reply.bulk(total, len(total))
     return DONE
 
@@ -458,7 +461,7 @@ cdef int find_string(Call call, Py_ssize_t index, Unwrapped* string) except -1:
     without a deadline. Raises WrongType."""
     cdef int answer = call.keyspace.find(call.argv[index].text, call.argv[index].size, string)
     if answer != FOUND:
-        string.value, string.value_bytes, string.deadline_ms = b"", 0, 0
+        string.value, string.value_bytes, string.expiry.word = b"", 0, 0
     return answer
 
 

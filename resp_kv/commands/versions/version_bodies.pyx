@@ -10,6 +10,7 @@ when the replicas have taken it (LateContext in cluster/versions/causal.py).
 from cluster.storage.database cimport Database
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.context cimport BLIND_TEXT_BYTES, put_blind_text
+from cluster.versions.expiry cimport has_passed
 from cluster.versions.fields cimport Dot
 from cluster.versions.head cimport is_head
 from cluster.versions.sibling cimport Sibling, Unwrapped
@@ -91,7 +92,7 @@ cdef bint is_there(const Row* row, uint64_t now_ms) except -1:
 
 
 cdef bint holds_collection(const Row* row, uint64_t now_ms) except -1:
-    return is_head(row) and not row.tombstone and (row.deadline_ms == 0 or row.deadline_ms > now_ms)
+    return is_head(row) and not row.tombstone and not has_passed(row.expiry, now_ms)
 
 
 cdef int write_versions(ReplyBuffer out, const Row* row, uint64_t now_ms) except -1:
@@ -109,7 +110,7 @@ cdef int write_versions(ReplyBuffer out, const Row* row, uint64_t now_ms) except
     else:
         write_context(out, row.hlc, row.actor)
         out.header(c"*", 1)
-        if row.tombstone or 0 < row.deadline_ms <= now_ms:
+        if row.tombstone or has_passed(row.expiry, now_ms):
             out.null()
         else:
             out.bulk(row.value, row.value_bytes)

@@ -113,7 +113,7 @@ cdef class Run:
         record.key = self.key_of(part.partition, self.header.lane)
         record.value = encoded_part(part, HEADER | TIMES | fields)
         record.hlc, record.actor = self.view.stamp_blind(record.key), self.view.actor
-        record.deadline_ms = 0 if is_open else self.view.clock.now_ms + RECEIPT_MS
+        record.expiry.word = 0 if is_open else self.view.clock.now_ms + RECEIPT_MS
         return self.view.write_record(record)
 
     # -- reading, and the trial ---------------------------------------------------------------

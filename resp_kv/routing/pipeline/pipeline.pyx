@@ -31,7 +31,7 @@ from cluster.requests.write cimport AT_DELEGATE, IN_LOG, Write
 from cluster.storage.limits cimport check_pair
 from cluster.storage.shared cimport Shared
 from cluster.storage.store cimport FOUND, PENDING
-from cluster.versions.expiry cimport is_mark
+from cluster.versions.expiry cimport has_passed, is_mark
 from cluster.versions.head cimport is_head
 from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Unwrapped
@@ -88,7 +88,7 @@ cdef class PendingReply(Reply):
             return 0
         if request.result != SUCCESS:
             self.error = request.text
-        elif (self.form == AS_VALUE or self.form == AS_VERSIONS) and is_mark((<Read?>request).deadline_ms):
+        elif (self.form == AS_VALUE or self.form == AS_VERSIONS) and is_mark((<Read?>request).expiry):
             return self.wait_for_key(request)
         elif self.form == AS_VALUE:
             self.take_winner(<Read?>request)
@@ -152,7 +152,7 @@ cdef class PendingReply(Reply):
         if request.found:
             lend(request, &row)
             if is_head(&row):
-                if not row.tombstone and (row.deadline_ms == 0 or row.deadline_ms > now_ms):
+                if not row.tombstone and not has_passed(row.expiry, now_ms):
                     self.error = WrongType().text
             elif take_shown(&row, now_ms, &string):
                 self.found = True

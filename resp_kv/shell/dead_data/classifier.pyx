@@ -9,6 +9,7 @@ from functools import partial
 from cluster.items.liveness cimport Liveness
 from cluster.placement.keys cimport DATABASE_AT, ITEM_BIT, PREFIX_BYTES, RECEIPTS, is_item_database
 from cluster.storage.store cimport FOUND
+from cluster.versions.expiry cimport deadline_or_never, expiry_from
 from cluster.versions.fields cimport Input, take_byte, take_number
 from cluster.versions.head cimport is_head
 from cluster.versions.row cimport Row
@@ -151,7 +152,7 @@ cdef class Classifier:
         return COLLECTIONS if zone & ITEM_BIT or is_head(&row) else EXPIRED_STRINGS
 
     cdef int note_deadline(self, const Entry* e) except -1 nogil:
-        if not e.deadline_ms or has_no_value(e):
+        if not deadline_or_never(expiry_from(e.deadline_ms)) or has_no_value(e):
             return 0
         if e.deadline_ms <= self.now_ms:
             self.last_deadline_ms = max(self.last_deadline_ms, e.deadline_ms)
@@ -180,6 +181,6 @@ cdef int has_no_value(const Entry* e) except -1 nogil:
 def read_head(Probe probe, set deadlines, bytes key):
     """A sample of a large collection seldom includes its head, which has the deadline."""
     version = version_in(probe, key)
-    if version is not None:
+    if version is not None and not version.lane:
         deadlines.add(version.deadline_ms)
     return version

@@ -11,6 +11,7 @@ from cluster.items.layout cimport LiveItem, add_digest, has_witness, live_item, 
 from cluster.paging.page cimport BOUND_BYTES_MAX
 from cluster.placement.keys cimport DATABASE_AT, PREFIX_BYTES
 from cluster.storage.store cimport FOUND
+from cluster.versions.expiry cimport deadline_or_never, has_passed
 from cluster.versions.head cimport Head, cover_at, is_alone, is_head, live_items, read_head
 from cluster.versions.joining cimport item_cover
 from cluster.versions.row cimport Row
@@ -133,10 +134,11 @@ cdef class SnapshotReader:
             stored = records.entry.key[:records.entry.key_bytes]
             if not is_head(&row):
                 if take_shown(&row, self.now_ms, &string):
-                    yield stored[PREFIX_BYTES:], string.deadline_ms, string.value[:string.value_bytes]
-            elif not 0 < row.deadline_ms <= self.now_ms:
+                    deadline_ms = deadline_or_never(string.expiry)
+                    yield stored[PREFIX_BYTES:], deadline_ms, string.value[:string.value_bytes]
+            elif not has_passed(row.expiry, self.now_ms):
                 head = read_head(&row)
-                deadline_ms = key_deadline_ms(head) if is_summarized(&row) else row.deadline_ms
+                deadline_ms = key_deadline_ms(head) if is_summarized(&row) else deadline_or_never(row.expiry)
                 yield stored[PREFIX_BYTES:], deadline_ms, StoredItems(self, stored, head, is_summarized(&row))
 
     def close(self):

@@ -10,6 +10,7 @@ Collections and JSON documents stay whole, since their deadline merges apart fro
 that add up, since each sibling has a part of the sum. Decision 0082 has the reasons.
 """
 
+from cluster.versions.expiry cimport deadline_or_never
 from cluster.versions.fields cimport Input, take_number
 from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.marker cimport MARKER_DEADLINE_MS_MIN
@@ -99,7 +100,7 @@ cdef class MarkerFilter(Filter):
             start = source.at
             take_sibling(&source, &sibling, &count)
             if sibling.value_bytes and count.at == count.end and self.has_passed(
-                    sibling.deadline_ms, max(sibling.hlc, sibling.annotation)):
+                    deadline_or_never(sibling.expiry), max(sibling.hlc, sibling.annotation)):
                 self.add_marker(start, count.at)
             else:
                 self.copy(start, source.at)

@@ -298,7 +298,7 @@ class EngineShipment:
                 kind = DELETE if own.tombstone else PUT
                 with store_errors():
                     self.engine.put_record(
-                        Record(key, own.value, own.hlc, own.actor, own.deadline_ms, 1, kind))
+                        Record(key, own.value, own.hlc, own.actor, own.expiry_word, 1, kind))
 
     # -- the end ------------------------------------------------------------------------------
 

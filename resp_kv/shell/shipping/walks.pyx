@@ -63,7 +63,7 @@ cdef inline bint is_item(const char* key, uint32_t key_bytes) noexcept nogil:
 cdef inline void give_entry(const char* key, uint32_t key_bytes, const Row* row, Entry* out) noexcept nogil:
     out.key, out.key_bytes = key, key_bytes
     out.value, out.value_bytes = row.value, row.value_bytes
-    out.hlc, out.actor, out.deadline_ms = row.hlc, row.actor, row.deadline_ms
+    out.hlc, out.actor, out.deadline_ms = row.hlc, row.actor, row.expiry.word
     out.annotation = 0 if row.actor & 1 else row.annotation
     out.kind = DELETE if row.tombstone else PUT
 

@@ -11,6 +11,6 @@ cdef inline int give_row(int answer, const Entry* entry, Row* out) noexcept nogi
         return ABSENT
     out.value, out.value_bytes = entry.value, entry.value_bytes
     out.hlc, out.actor = entry.hlc, entry.actor
-    out.deadline_ms, out.annotation = entry.deadline_ms, entry.annotation
+    out.expiry.word, out.annotation = entry.deadline_ms, entry.annotation
     out.tombstone = entry.kind == DELETE
     return FOUND

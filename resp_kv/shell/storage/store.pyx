@@ -605,7 +605,7 @@ cdef class EngineStore(Store):
 
 
 cdef inline Entry entry_of(const char* key, uint32_t key_bytes, const Row* row) noexcept:
-    return Entry(key, key_bytes, row.value, row.value_bytes, row.hlc, row.actor, row.deadline_ms,
+    return Entry(key, key_bytes, row.value, row.value_bytes, row.hlc, row.actor, row.expiry.word,
                  row.annotation, DELETE if row.tombstone else PUT)
 
 

@@ -5,6 +5,7 @@ all (cluster/versions/state.pyx). So the two differ only for records with severa
 whose deadline lies ahead again, because the clock has gone back.
 """
 
+from cluster.versions.expiry cimport deadline_or_never, expiry_from
 from cluster.versions.fields cimport Input, take_byte, take_number
 from cluster.versions.sibling cimport Unwrapped, take_sibling
 from cluster.versions.state cimport STATE_VERSION
@@ -23,9 +24,9 @@ cdef class WinnerDeadlines(Deadlines):
         cdef Unwrapped winner
         if not entry.actor & 1 or take_byte(&source) != STATE_VERSION or (
                 take_number(&source) < 2 and not entry.deadline_ms):
-            return entry.deadline_ms
+            return deadline_or_never(expiry_from(entry.deadline_ms))
         take_sibling(&source, &winner, &count)
-        return LONG_AGO_MS if winner.tombstone else winner.deadline_ms
+        return LONG_AGO_MS if winner.tombstone else deadline_or_never(winner.expiry)
 
 
 WINNER_DEADLINES = WinnerDeadlines()

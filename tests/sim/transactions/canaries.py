@@ -114,7 +114,7 @@ class EarlyApply(Honest):
             for version in versions_in(split_frame(frame)[4]):
                 node.deliver(node.coordinator.receive_bytes, member, None, frame_of(
                     "W", version.key, version.value, hlc=version.hlc, actor=version.actor,
-                    deadline_ms=version.deadline_ms, annotation=version.annotation,
+                    deadline_ms=version.expiry_word, annotation=version.annotation,
                     flags=QUIET | TOMBSTONE * version.tombstone))
 
 

@@ -115,7 +115,7 @@ class PlainWriteLog:
 
         version = request.changes[0] if request.changes else request
         flags = Flag.TOMBSTONE * version.tombstone | Flag.IN_DOUBT * is_in_doubt
-        write = PlainWrite(flags, version.hlc, version.actor, yields_above, version.expiry_word)
+        write = PlainWrite(flags, version.hlc, version.actor, yields_above, version.deadline_ms)
         job = PlainWriteJob(self.node, request.key, version.value, write, request.level, request.timeout_ms)
         job.deadline = request.deadline.for_part(self.coordinator.roster)
         self.router.run(job, ended)

@@ -1,26 +1,40 @@
 """The commands that wait for keys which a transaction across slots holds (marking.pyx).
 
-They have no locks meanwhile. The step that releases a key wakes its waiters in the order of their arrival. A
-mark can also go in ways that this node does not notice, such as a plain SET or a step at another leader, so
-waiters look again now and then.
+They have no locks meanwhile. The step that releases keys wakes their waiters in the order in which these
+first began to wait. A mark can also go in ways that this node does not notice, such as a plain SET or a
+step at another leader, so waiters look again now and then.
+
+A command with several keys may never find them free together, if transactions keep taking single ones. So
+after PASSES_MAX such turns its keys are *reserved*: no later attempt holds them before it has ended.
 """
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from itertools import count
 from typing import Any
 
 from cluster.timing import timers
 
 LOOK_MS = 50
 WAITERS_MAX = 10_000
+PASSES_MAX = 2
+RESERVED = 0                           # in place of a lane
+
+
+@dataclass(slots=True, order=True)
+class Waiter:
+    arrival: int
+    execution: Any
+    key: bytes
+    passes: int = 0                    # how often it has gone on to wait for another key
 
 
 @dataclass(slots=True)
 class Queue:
-    """The Executions that wait for one key, which has had the mark of `lane` from `since_ms` on."""
+    """Those who wait for one key, which has had the mark of `lane` from `since_ms` on."""
     lane: int
     since_ms: int
-    executions: list[Any] = field(default_factory=list)
+    waiters: list[Waiter] = field(default_factory=list)
     looked_ms: int = 0
 
 
@@ -30,6 +44,9 @@ class MarkWaits:
     def __init__(self, env: Any) -> None:
         self.env = env
         self.queues: dict[bytes, Queue] = {}
+        self.waiters: dict[Any, Waiter] = {}       # by Execution, also while it is woken
+        self.starving: list[Any] = []              # the Executions whose keys are reserved
+        self.arrivals = count()
         self.waiting = 0
         self.has_timer = False
         self.on_overdue: Callable[[bytes, int], None] | None = None
@@ -42,42 +59,82 @@ class MarkWaits:
         if queue.lane != lane:
             queue.lane = lane
             queue.since_ms = self.env.monotonic_ms
-        queue.executions.append(execution)
+        queue.waiters.append(self.waiter_of(execution, key))
         self.waiting += 1
         self.set_timer()
         return True
 
+    def waiter_of(self, execution: Any, key: bytes) -> Waiter:
+        waiter = self.waiters.setdefault(execution, Waiter(next(self.arrivals), execution, key))
+        if waiter.key != key:
+            waiter.key = key
+            waiter.passes += 1
+            if waiter.passes == PASSES_MAX:
+                self.starving.append(execution)
+        return waiter
+
+    def is_reserved(self, key: bytes, asker: Any) -> bool:
+        """Return whether an Execution has to leave a stored key to an earlier one."""
+        for execution in self.starving:
+            if execution is asker:
+                break
+            if key in execution.keys and self.is_queued(execution):
+                return True
+        return False
+
+    def is_queued(self, execution: Any) -> bool:
+        waiter = self.waiters[execution]
+        return execution.task is not None and waiter.key in self.queues and (
+            waiter in self.queues[waiter.key].waiters)
+
     def release(self, keys: Iterable[bytes], locks: Any) -> None:
         """The run under way has locked these stored keys, and removes their marks. Their waiters queue for
         those locks, so that no later command passes them."""
-        for key in keys if self.queues else ():
-            for execution in self.take(self.queues.pop(key)) if key in self.queues else ():
-                if key not in execution.keys or not locks.wait(execution):
-                    self.env.call_later(0, execution.resume)
+        if not self.queues:
+            return
+        woken = self.take([self.queues.pop(key) for key in keys if key in self.queues])
+        for waiter in woken:
+            if waiter.key not in waiter.execution.keys or not locks.wait(waiter.execution):
+                self.env.call_later(0, waiter.execution.resume)
+        if any(waiter.passes >= PASSES_MAX for waiter in woken):
+            self.env.call_later(0, self.end_reservations)
 
-    def take(self, queue: Queue) -> list[Any]:
-        executions, queue.executions = queue.executions, []
-        self.waiting -= len(executions)
-        return [execution for execution in executions if execution.task is not None]
+    def end_reservations(self) -> None:
+        self.wake([queue for queue in self.queues.values() if queue.lane == RESERVED])
+
+    def take(self, queues: list[Queue]) -> list[Waiter]:
+        waiters = [waiter for queue in queues for waiter in queue.waiters]
+        for queue in queues:
+            queue.waiters = []
+            queue.looked_ms = self.env.monotonic_ms
+        self.waiting -= len(waiters)
+        return sorted(waiter for waiter in waiters if waiter.execution.task is not None)
+
+    def wake(self, queues: list[Queue]) -> None:
+        for waiter in self.take(queues):
+            waiter.execution.resume()
 
     def set_timer(self) -> None:
-        if self.queues and not self.has_timer:
+        if (self.queues or self.waiters) and not self.has_timer:
             self.has_timer = True
             self.env.call_later(LOOK_MS, self.look_again)
 
     def look_again(self) -> None:
-        """An empty queue keeps the age of its mark for a while, since its waiters may be reading the key."""
-        self.has_timer = False
-        self.set_timer()
         now_ms = self.env.monotonic_ms
         patience_ms = self.env.timers.anywhere(timers.HELD_KEY)
-        for key, queue in list(self.queues.items()):
-            if not queue.executions:
-                if now_ms > queue.looked_ms + patience_ms and self.queues.get(key) is queue:
-                    del self.queues[key]
-            elif now_ms >= queue.since_ms + LOOK_MS:
-                queue.looked_ms = now_ms
-                for execution in self.take(queue):
-                    execution.resume()
-                if now_ms >= queue.since_ms + patience_ms and self.on_overdue is not None:
-                    self.on_overdue(key, queue.lane)
+        self.forget_ended(now_ms - patience_ms)
+        self.has_timer = False
+        self.set_timer()
+        due = {key: queue for key, queue in self.queues.items()
+               if queue.waiters and now_ms >= queue.since_ms + LOOK_MS}
+        self.wake(list(due.values()))
+        for key, queue in due.items():
+            if queue.lane != RESERVED and now_ms >= queue.since_ms + patience_ms and self.on_overdue:
+                self.on_overdue(key, queue.lane)
+
+    def forget_ended(self, before_ms: int) -> None:
+        """An empty queue keeps the age of its mark for a while, since its waiters may be reading the key."""
+        self.starving = [execution for execution in self.starving if execution.task is not None]
+        self.waiters = {one: waiter for one, waiter in self.waiters.items() if one.task is not None}
+        self.queues = {key: queue for key, queue in self.queues.items()
+                       if queue.waiters or queue.looked_ms >= before_ms}

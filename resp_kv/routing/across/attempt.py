@@ -6,8 +6,8 @@
        +----------+-----------+--------------------> ABORTED
 
 A plain SET may replace a mark at any time. But if all marks are still there after the last HOLD has been
-answered, they were all there at that instant, which is the attempt's place in the order of all commands. A
-home that is held after all other partitions needs no check, since its HOLD is such an instant.
+answered, they were all there at that instant, which is the attempt's place in the order of all commands.
+Partitions that one job holds after all others need no check, since its run is such an instant.
 
 All commands run at the time of the latest HOLD. If a watched key has expired by then, the attempt is aborted.
 
@@ -16,14 +16,14 @@ only the home's answer counts.
 """
 
 import logging
-from collections.abc import Generator
+from collections.abc import Collection, Generator
 from enum import Enum
 from typing import Any
 
 from cluster.quorum.failure import Failure
 from cluster.quorum.levels import QUORUM, SERIAL
 from resp_kv.routing.across.parts import Header, Part, State, Step, Verdict, new_part
-from resp_kv.routing.across.rounds import Round
+from resp_kv.routing.across.rounds import Round, scope_of
 from resp_kv.routing.across.transaction import Group, Steps, Transaction, as_doubt
 
 log = logging.getLogger(__name__)
@@ -53,34 +53,42 @@ NEXT_PHASES = {
 
 
 class Attempt(Group):
-    """The partition of `awaited_key`, which others are likely to hold, is held `first`. One in which a key
-    was overwritten is held `last`. Either may be None."""
+    """The partition of `awaited_key`, which others are likely to hold, is held `first`, unless that is
+    None. Those in which keys were overwritten are held `last`."""
 
     def __init__(self, router: Any, transactions: list[Transaction], header: Header, levels: Any,
                  awaited_key: bytes | None) -> None:
         super().__init__(router, transactions, header, levels)
         self.phase = Phase.HOLDING
-        self.last = transactions[0].overwritten
+        self.last = self.choose_last()
         self.first = self.choose_first(awaited_key)
         self.home = self.parts[self.choose_home()]
         self.others = [part for part in self.parts.values() if part is not self.home]
         self.held: list[int] = []          # the partitions that have a held part
         self.unheard: list[int] = []       # those that may have one
+        self.unchecked: Collection[int] = ()
         self.home.partitions = [part.partition for part in self.others]
         self.joined.use_home(self.home.partition)
         header.home = self.home.partition
+
+    def choose_last(self) -> list[int]:
+        """They have to fit into one job."""
+        if not (overwritten := self.transactions[0].overwritten):
+            return []
+        scopes = [scope_of(self.roster, self.parts[partition], self.levels) for partition in overwritten]
+        return [partition for partition, scope in zip(overwritten, scopes, strict=True) if scope == scopes[0]]
 
     def choose_first(self, awaited_key: bytes | None) -> int | None:
         """A partition without a majority comes first, too, so that no key is held in vain."""
         for partition in () if self.roster.are_all_alive() else self.parts:
             if not self.router.coordinator.logs.has_majority(self.roster.plans[partition], QUORUM):
-                return None if partition == self.last else partition
+                return None if partition in self.last else partition
         awaited = None if awaited_key is None else self.roster.plan_for(awaited_key).partition
-        return awaited if awaited in self.parts and awaited != self.last else None
+        return awaited if awaited in self.parts and awaited not in self.last else None
 
     def choose_home(self) -> int:
         """The home's keys are released first. One that this node leads saves a round trip."""
-        for partition in (self.last, self.first):
+        for partition in (*self.last, self.first):
             if partition is not None:
                 return partition
         for partition in self.parts:
@@ -101,12 +109,13 @@ class Attempt(Group):
 
     def hold_all(self) -> Generator[Round, None, bool]:
         """Return whether all keys are held. If not, the attempt has ended."""
-        rest = [part for partition, part in self.parts.items() if partition not in (self.first, self.last)]
+        rest = [part for partition, part in self.parts.items()
+                if partition != self.first and partition not in self.last]
         if self.first is not None and not (yield from self.hold([self.parts[self.first]])):
             return False
         if rest and not (yield from self.hold(rest)):
             return False
-        if self.last is not None and not (yield from self.hold([self.home])):
+        if self.last and not (yield from self.hold([self.parts[partition] for partition in self.last])):
             return False
         failure = self.refusal_of_replies()
         if failure is None and not self.joined.expired_meanwhile():
@@ -117,10 +126,12 @@ class Attempt(Group):
         return False
 
     def hold(self, parts: list[Part]) -> Generator[Round, None, bool]:
-        is_first = not self.held and len(parts) == 1 and (self.first is not None or not self.others)
+        is_first = not self.held and len(parts) == 1
         yield (holds := self.new_round(Step.HOLD_FIRST if is_first else Step.HOLD, parts))
         if not (holds.failures or holds.objections):
             self.held += holds.answers
+            if holds.jobs == 1 and (parts[0].partition in self.last or not self.others):
+                self.unchecked = holds.answers.keys()
             self.joined.take_looks(holds.answers)
             return True
         self.held += [partition for partition, answer in holds.answers.items()
@@ -128,7 +139,7 @@ class Attempt(Group):
         self.unheard += holds.failures
         yield from self.abort()
         self.heed(holds)
-        if not holds.failures and (self.first is not None or self.last is not None):
+        if not holds.failures and (self.first is not None or self.last):
             yield from self.wait_for_older(holds)
         return False
 
@@ -142,10 +153,11 @@ class Attempt(Group):
     def check(self) -> Generator[Round, None, bool]:
         """Return whether all partitions beside the home still have their marks."""
         self.enter(Phase.CHECKING)
-        yield (checks := self.new_round(Step.CHECK, self.others))
+        yield (checks := self.new_round(
+            Step.CHECK, [part for part in self.others if part.partition not in self.unchecked]))
         if not (checks.failures or checks.objections):
             return True
-        self.held = list(checks.answers) + [self.home.partition]
+        self.held = [partition for partition in self.held if partition not in checks.failures]
         self.unheard += checks.failures
         yield from self.abort()
         for answer in checks.objections:
@@ -155,8 +167,8 @@ class Attempt(Group):
 
     def note_overwritten(self, partition: int) -> None:
         for transaction in self.using([partition]):
-            transaction.is_alone |= transaction.overwritten is not None
-            transaction.overwritten = partition
+            transaction.is_alone |= bool(transaction.overwritten)
+            transaction.overwritten = tuple(dict.fromkeys((partition, *transaction.overwritten)))
 
     def abort(self) -> Steps:
         """Nobody waits for a partition that has just failed."""
@@ -171,7 +183,7 @@ class Attempt(Group):
         if len(self.held) != len(self.parts):
             self.router.coordinator.env.halt("an attempt is decided before all its partitions are held")
         self.joined.use_time()
-        needs_check = self.last is None and self.others
+        needs_check = self.home.partition not in self.unchecked
         yield (decision := self.new_round(Step.DECIDE if needs_check else Step.COMMIT, [self.home]))
         answer = decision.answers.get(self.home.partition)
         if answer is not None and answer.state == State.COMMITTED:

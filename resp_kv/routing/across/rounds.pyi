@@ -6,7 +6,10 @@ from resp_kv.routing.across.parts import Header, Part, Step
 
 BROKEN: Failure
 
+def scope_of(roster: Any, part: Part, levels: Any) -> int: ...
+
 class Round:
+    jobs: int
     step: Step
     header: Header
     requests: list[Part]

@@ -40,6 +40,7 @@ cdef class Round:
     cdef readonly Header header
     cdef readonly list requests, objections
     cdef readonly dict answers, failures
+    cdef readonly Py_ssize_t jobs          # that it has sent
     cdef Py_ssize_t running_bytes
     cdef bint is_sending
 
@@ -57,18 +58,13 @@ cdef class Round:
         cdef Part part
         self.then = then
         for part in self.requests:
-            scope = self.scope_of(part)
+            scope = scope_of(self.roster, part, self.levels)
             if scope not in groups or sizes[scope] >= JOB_BYTES_MAX:
                 groups[scope], sizes[scope] = [], 0
                 self.unsent.append(groups[scope])
             (<list>groups[scope]).append(part)
             sizes[scope] += size_of(part)
         self.send_more()
-
-    cdef int scope_of(self, Part part) except? -1:
-        if not part.shares:
-            return part.partition
-        return self.roster.wide_scope_of((<Share>part.shares[0]).key, self.levels.write)
 
     cpdef send_more(self):
         """Jobs may end at once. So after a window's worth of them, other clients get a turn."""
@@ -91,6 +87,7 @@ cdef class Round:
         cdef Py_ssize_t size = 0
         for part in requests:
             size += size_of(part)
+        self.jobs += 1
         self.running_bytes += size
         job.client = self.client
         if self.deadline is not None:
@@ -130,6 +127,13 @@ cdef class Round:
             if answer.verdict != DONE:
                 self.objections.append(answer)
         return 0
+
+
+cpdef int scope_of(Roster roster, Part part, Levels levels) except? -1:
+    """Return a number that is equal for the parts which may share a job."""
+    if not part.shares:
+        return part.partition
+    return roster.wide_scope_of((<Share>part.shares[0]).key, levels.write)
 
 
 cdef Py_ssize_t size_of(Part part) except -1:

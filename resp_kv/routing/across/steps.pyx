@@ -39,6 +39,7 @@ from resp_kv.routing.across.parts cimport (
     SUPERSEDED, TIMES, UNKNOWN, VALIDATE, VERSIONS, YIELDS, Part, Share, Verdict, encoded_part, new_part,
     new_share, part_key, take_part)
 
+from cluster.atomic.mark_waits import RESERVED
 from cluster.branches import reached
 from cluster.errors import NeedsDisk, StoreError
 from cluster.quorum.failure import refusal
@@ -51,6 +52,7 @@ cdef list run_step(CommandContext context, Step step, Header header, list reques
     cdef Run run = Run.__new__(Run)
     run.context, run.view, run.step, run.header = context, context.view, step, header
     run.may_wait = len(requests) == 1
+    run.mark_waits = context.real.router.locks.mark_waits
     run.view.passes_marks = True
     cdef list answers = [run.answer(request) for request in requests]
     if step == HOLD or step == HOLD_FIRST:
@@ -67,6 +69,7 @@ cdef class Run:
     cdef View view
     cdef Step step
     cdef Header header
+    cdef object mark_waits
     cdef bint may_wait                     # it holds up no other partition
     cdef dict unchanged                    # the keys that it has released as they were: see `note_aliases`
 
@@ -220,9 +223,22 @@ cdef class Run:
         if before.state == HELD or self.is_too_old():
             return verdict_on(request, UNKNOWN)
         cdef Part answer = self.look(request)
+        if answer.verdict == DONE and self.mark_waits.starving:
+            answer = self.heed_reservations(request) or answer
         if answer.verdict == DONE:
             self.add_replies(request, answer)
         return answer
+
+    cdef Part heed_reservations(self, Part request):
+        """Only an attempt that holds nothing may wait for a command that waits itself."""
+        cdef Share share
+        for share in request.shares:
+            if self.mark_waits.is_reserved(share.key, self.view.execution):
+                reached("an attempt leaves a key to a starving command")
+                if self.step == HOLD_FIRST:
+                    self.view.meet_mark(share.key, RESERVED)
+                return verdict_on(request, YIELDS, share)
+        return None
 
     cdef bint is_too_old(self) noexcept:
         return self.view.clock.now_ms > self.header.began_ms + RECEIPT_MS // 2

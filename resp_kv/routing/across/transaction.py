@@ -28,7 +28,7 @@ class Transaction:
     age_hlc: int
     is_alone: bool                         # it is joined with no other
     readings: int = 0
-    overwritten: int | None = None         # the last partition in which it has lost a mark
+    overwritten: tuple[int, ...] = ()      # the partitions in which it has lost a mark, the latest first
 
     @property
     def holds_keys(self) -> bool:

@@ -125,3 +125,22 @@ def test_clients_at_all_nodes_share_a_key(cluster):
     clients = [cluster.connect(number % 5) for number in range(20)]
     replies = cluster.load(clients, lambda one: multi("INCR shared", f"INCR own{clients.index(one)}"), 100)
     assert sorted(shared for shared, _ in replies) == list(range(1, len(replies) + 1))
+
+
+@pytest.mark.parametrize("nodes", [5, 4], ids=["together", "in turn"])
+def test_a_command_gets_two_keys_that_transactions_take_all_the_time(cluster, nodes):
+    def commands_of(client):
+        number = clients.index(client)
+        if number == 0:
+            return multi("INCR {t}0", "INCR {t}1", "ECHO both")
+        return multi(f"INCR {{t}}{number % 2}", f"INCR own{number}")
+
+    clients = [cluster.connect(number % nodes) for number in range(11)]
+    assert sum(reply[-1] == b"both" for reply in cluster.load(clients, commands_of, 150)) > 5
+
+
+@pytest.mark.parametrize("commands", [multi("GET a", "GET b"), multi("INCR a", "INCR b")])
+def test_one_key_may_be_set_all_the_time(cluster, commands):
+    clients = [cluster.connect(number) for number in range(3)]
+    replies = cluster.load(clients, lambda one: commands if one is clients[0] else [["SET", "a", 1]], 100)
+    assert sum(isinstance(reply, list) for reply in replies) > 5

@@ -5,7 +5,9 @@ takes a change of the URL, hash tags take a change of the application, and the s
 cluster.
 """
 
+CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot"
 STANDALONE = "start a new cluster with cluster-standalone yes (resp-kv local --standalone)"
+WITHOUT_MULTI = "Commands that need not be atomic work without MULTI: pipeline(transaction=False) in redis-py"
 
 
 def cross_slot_remedies(whole_database: int | None, address: str = "HOST:PORT") -> str:

@@ -132,6 +132,15 @@ GROUPS = {
         gauge("hints_bytes", "Size of the hints for a member.", "address"),
         gauge("hints_oldest_seconds", "Age of the oldest hint for a member.", "address"),
     ),
+    "Cluster transactions across slots": (
+        counter("cross_slot_transactions", "Transactions across slots that clients have sent to this node."),
+        counter("cross_slot_attempts", "Attempts to commit them. One may serve several transactions."),
+        counter("cross_slot_aborted_attempts", "Attempts that had no effect, mostly because of contention."),
+        counter("cross_slot_resolved_attempts", "Abandoned attempts that this node has helped to end."),
+        gauge("cross_slot_queued_transactions", "Transactions that wait at this node for their turn."),
+        gauge("cross_slot_open_parts", "Held parts and recent decisions in this node's partitions."),
+        gauge("cross_slot_waiting_commands", "Commands that wait at this node for a held key."),
+    ),
     "Cluster repair and transfers": (
         gauge("repair_age_seconds", "Writes older than this are known to be on all their replicas."),
         counter("repair_sent_bytes", "Bytes sent for repair and moves."),

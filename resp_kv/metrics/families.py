@@ -5,7 +5,7 @@ scrape costs does not depend on the number of keys.
 """
 
 import re
-from itertools import accumulate
+from itertools import accumulate, starmap
 
 from prometheus_client import ProcessCollector
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
@@ -92,6 +92,7 @@ def collect(node):
     if node.cluster is not None and node.cluster.ready:
         yield from cluster(node.cluster)
         yield from peers(node)
+        yield from starmap(single, node.router.across.stats().items())
         if node.cluster.coordinator.repairer is not None:
             yield from repair(node.cluster.coordinator.repairer, node)
 

@@ -30,7 +30,7 @@ from resp_kv.routing.transactions cimport start_transaction
 from cluster.placement.databases import is_whole, whole_in
 from cluster.placement.keys import slot_of
 from cluster.quorum.levels import BadLevel
-from resp_kv.advice import cross_slot_remedies
+from resp_kv.advice import CROSS_SLOT, WITHOUT_MULTI, cross_slot_remedies
 from resp_kv.commands.legacy.version_gate import check_command
 from resp_kv.commands.scattering import check_before_scattering
 from resp_kv.commands.scripts.scripts import scripts_of
@@ -58,7 +58,6 @@ from resp_kv.routing.watch_renewal import WatchRenewal
 
 log = logging.getLogger(__name__)
 
-CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot"
 SHARDED = frozenset(("spublish", "ssubscribe"))
 
 
@@ -224,13 +223,15 @@ class Router:
         migration.go_on(pending.resolve)
         return STARTED
 
-    def cross_slot(self, client, reason=None):
+    def cross_slot(self, client, reason=None, works_without_multi=False):
         """The error, in Redis's words. A client that may not know of slots is also told what to do."""
         whole = self.whole_databases()
         if client.db in whole or self.scans.is_cluster_client(client):
             return CommandError(CROSS_SLOT)
         self.advise("a client was answered CROSSSLOT")
         remedies = cross_slot_remedies(first_selectable(client, whole))
+        if works_without_multi:
+            remedies += f". {WITHOUT_MULTI}"
         why = f"database {client.db} is spread over the nodes" + (f", and {reason}" if reason else "")
         return CommandError(f"{CROSS_SLOT}: {why}. {remedies}")
 

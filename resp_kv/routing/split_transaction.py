@@ -112,7 +112,7 @@ class SplitTransaction:
         if self.spans_slots:
             at_leaders = [step for step in self.steps
                           if step.place is Place.LEADER or step.row.route == Route.SCRIPT]
-            check_commands(router, client, [(step.row, step.args) for step in at_leaders],
+            check_commands(router, job, [(step.row, step.args) for step in at_leaders],
                            [step.stored for step in at_leaders])
             check_size(Divided(job, named))
         self.generator = self.run()

@@ -78,7 +78,7 @@ cdef object start_across(router, client, Job job, list named, int db):
     """Start a transaction with keys of several slots, after which `db` is selected. Raises CommandError."""
     cdef Pipeline pipeline = client.pipeline
     check_keys(router, job, job.stored)
-    check_commands(router, client, job.queued, named)
+    check_commands(router, job, job.queued, named)
     check_map(pipeline, job.stored, True)
     divided = Divided(job, named)
     check_size(divided)

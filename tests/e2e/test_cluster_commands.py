@@ -64,9 +64,9 @@ def test_unwatch_and_reads_are_no_change(cluster):
 
 
 @pytest.mark.parametrize("here", NODES)
-def test_several_slots_are_refused_as_a_whole(cluster, here):
+def test_a_command_over_several_slots_refuses_its_whole_transaction(cluster, here):
     one = link_to(cluster, here)
-    replies = one.ask_all([[b"MULTI"], [b"SET", b"a", b"1"], [b"SET", b"b", b"1"], [b"EXEC"]])
+    replies = one.ask_all([[b"MULTI"], [b"SET", b"a", b"1"], [b"COPY", b"a", b"b"], [b"EXEC"]])
     assert replies[-1].startswith(b"-CROSSSLOT ")
     assert one.ask(b"EXISTS", b"a", b"b") == b":0\r\n"
     assert one.ask(b"EXEC") == b"-ERR EXEC without MULTI\r\n"
@@ -75,8 +75,7 @@ def test_several_slots_are_refused_as_a_whole(cluster, here):
 @pytest.mark.parametrize("here", NODES)
 @pytest.mark.parametrize("words", [
     [b"RENAME", b"a", b"b"], [b"RENAMENX", b"a", b"b"], [b"COPY", b"a", b"b"],
-    [b"BITOP", b"AND", b"a", b"b"], [b"MSETNX", b"a", b"1", b"b", b"2"], [b"LCS", b"a", b"b"],
-    [b"WATCH", b"a", b"b"]],
+    [b"BITOP", b"AND", b"a", b"b"], [b"MSETNX", b"a", b"1", b"b", b"2"], [b"LCS", b"a", b"b"]],
     ids=lambda words: words[0].decode() if isinstance(words, list) else None)
 def test_only_one_slot_is_atomic(cluster, here, words):
     assert link_to(cluster, here).ask(*words).startswith(

@@ -16,7 +16,6 @@ import logging
 from functools import partial
 
 from cluster.errors import NeedsDisk
-from cluster.placement.keys import KEY_BYTES_MAX, stored_key, unit_of
 from resp_kv.commands.connections.queue import Transaction
 from resp_kv.commands.other_nodes import (
     catch_up_users,
@@ -117,9 +116,6 @@ def execute(client, args):
     if client.watched is WATCH_REFUSED or not unchanged(client):
         end(client)
         return NULL_ARRAY
-    if client.node.cluster_enabled and not are_together(client, transaction.queued):
-        end(client)
-        raise CommandError("CROSSSLOT Keys in request don't hash to the same slot")
     preload(client, transaction.queued)
     end(client)
     if concerns_others(client.node, transaction.queued):
@@ -146,13 +142,6 @@ def unchanged(client):
     for db, keys in by_database(client.watched).items():
         keyspaces[db].need(keys)
     return all(is_unchanged(keyspaces[db], key, seen) for (db, key), seen in client.watched.items())
-
-
-def are_together(client, queued):
-    """In a cluster only keys of one slot, or of one whole database, can change as one."""
-    databases = client.node.keyspaces
-    return len({unit_of(stored_key(databases[db].database, key[:KEY_BYTES_MAX]))
-                for db, row, args in in_databases(client, queued) for key in row.keys_of(args)}) <= 1
 
 
 def in_databases(client, queued):

@@ -4,14 +4,18 @@ from cluster.atomic.task cimport Levels
 from cluster.bus.roster cimport Roster
 from cluster.bus.wire cimport STRICT
 from cluster.placement.keys cimport DATABASE_AT, WHOLE
-from resp_kv.commands.row cimport MIGRATE, ONE_KEY, SCATTER, TWO_DATABASES, Command
+from resp_kv.commands.row cimport MIGRATE, ONE_KEY, SCATTER, SCRIPT, TWO_DATABASES, Command
 from resp_kv.routing.admission cimport touches_others
+from resp_kv.routing.execute.command_keys cimport are_together, is_crossing
 from resp_kv.routing.execute.job cimport Job
 
 from cluster.placement.cluster_version import TRANSACTIONS_ACROSS_SLOTS
 from cluster.quorum.levels import LOCAL_QUORUM, QUORUM, text_of
+from resp_kv.advice import CROSS_SLOT
 from resp_kv.errors import CommandError
 
+OF_TWO_DATABASES = (f"{CROSS_SLOT}: a transaction with keys of a whole database has none of another "
+                    "database. Keep its keys in one database, or send a transaction for each")
 KEYS_MAX = 50_000
 BYTES_MAX = 32 << 20
 TOO_LARGE = (f"EXECABORT Transaction discarded because one across slots has at most {KEYS_MAX} keys and "
@@ -26,15 +30,15 @@ def check_keys(router, Job job, list stored):
         raise router.cross_slot(job.home)
     for key in stored:
         if <unsigned char>key[DATABASE_AT] >= WHOLE:
-            raise router.cross_slot(job.home, "a transaction with keys of a whole database has no others")
+            raise CommandError(OF_TWO_DATABASES)
     if router.node.cluster_version < TRANSACTIONS_ACROSS_SLOTS:
-        raise router.cross_slot(job.home, "a transaction may span slots after `resp-kv cluster upgrade`")
+        raise cross_slot(router, job, "a transaction may span slots after `resp-kv cluster upgrade`")
     if not roster.has_one_log(roster.plans[0], job.level()):
-        raise router.cross_slot(
-            job.home, f"a transaction may span slots at write level QUORUM, not at {text_of(job.level())}")
+        raise cross_slot(
+            router, job, f"a transaction may span slots at write level QUORUM, not at {text_of(job.level())}")
 
 
-def check_commands(router, client, list commands, list named):
+def check_commands(router, Job job, list commands, list named):
     """Raise CommandError unless each of [(row, args), ...] has one key at most, or divides by key. `named`
     has the stored keys of each."""
     cdef Command row
@@ -43,7 +47,8 @@ def check_commands(router, client, list commands, list named):
         if row.route != ONE_KEY and row.route != SCATTER and (
                 row.route in (TWO_DATABASES, MIGRATE) or touches_others(row, args)
                 or len(set(named[at])) > 1):
-            raise router.cross_slot(client, f"a transaction with '{row.name}' cannot span slots")
+            which = " on several keys" if row.route != SCRIPT and len(set(named[at])) > 1 else ""
+            raise cross_slot(router, job, f"a transaction with '{row.name}'{which} cannot span slots")
 
 
 def check_size(divided):
@@ -57,3 +62,14 @@ def levels_of_steps(Job job):
     cdef Levels levels = job.levels
     return Levels(levels.read, QUORUM if levels.write == LOCAL_QUORUM else levels.write,
                   levels.read_timeout_ms, levels.write_timeout_ms, STRICT)
+
+
+cdef object cross_slot(router, Job job, str reason):
+    """Return the error for the job of a WATCH or a transaction."""
+    cdef Command row
+    if job.queued is None or job.watched:
+        return router.cross_slot(job.home, reason)
+    for (row, _), own in zip(job.queued, job.named(router.node.keyspaces)[2]):
+        if own and not (row.route in (SCATTER, MIGRATE) or are_together(own) or is_crossing(row, own)):
+            return router.cross_slot(job.home, reason)
+    return router.cross_slot(job.home, reason, works_without_multi=True)

@@ -150,6 +150,7 @@ class Resolver:
             self.awaited.remove(header.lane)
         if home is None:
             return
+        self.scheduler.counts["resolved_attempts"] += part.state == State.HELD
         if not home.partitions:
             held = {partition for partition, _ in self.held_parts(header.lane)}
             yield self.finish(header, home, sorted({part.partition, *held} - {header.home}))

@@ -55,7 +55,7 @@ class Scheduler:
         self.free_lanes: list[tuple[int, int]] = []        # with the number of their last attempt
         self.running: dict[int, Attempt] = {}              # by lane
         self.is_due = False
-        self.counts = dict.fromkeys(("transactions", "attempts", "aborted_attempts"), 0)
+        self.counts = dict.fromkeys(("transactions", "attempts", "aborted_attempts", "resolved_attempts"), 0)
 
     def submit(self, job: Any, divided: Divided, then: Then) -> None:
         """Run the transaction of a job that has been admitted: `then(encoded reply, Failure)`."""
@@ -65,6 +65,13 @@ class Scheduler:
         self.counts["transactions"] += 1
         self.waiting.append(Transaction(job, divided, then, deadline, age_hlc, is_alone))
         self.depart_soon()
+
+    def stats(self) -> dict[str, int]:
+        """Return the fields of INFO, which are also the names of metrics."""
+        numbers = {**self.counts, "queued_transactions": len(self.waiting),
+                   "open_parts": len(self.router.coordinator.replica.open_parts),
+                   "waiting_commands": self.router.locks.mark_waits.waiting}
+        return {f"cross_slot_{name}": number for name, number in numbers.items()}
 
     def is_running(self, lane: int, number: int) -> bool:
         return lane in self.running and self.running[lane].header.number == number

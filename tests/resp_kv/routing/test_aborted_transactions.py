@@ -27,8 +27,8 @@ def test_exec_does_nothing_after_a_watch_without_a_majority(nodes, number, betwe
 
 
 @pytest.mark.parametrize("before", [(), ("WATCH a",)])
-def test_exec_does_nothing_after_a_watch_of_several_slots(nodes, before):
-    pending = nodes.begin(1, *before, "WATCH a b", *OVERWRITE)
+def test_exec_does_nothing_after_a_watch_of_several_slots_at_a_low_level(nodes, before):
+    pending = nodes.begin(1, "KV.CONSISTENCY WRITE ONE", *before, "WATCH a b", *OVERWRITE)
     assert nodes.finish(pending) is None and str(parsed(pending.output)[-4]).startswith("CROSSSLOT")
 
 

@@ -215,7 +215,7 @@ def test_one_database_is_flushed(nodes):
 def test_a_transaction_stays_in_one_of_them(nodes, caplog):
     client = nodes.clients[0]
     refused = client.pipeline("MULTI", "SET a 1", "SELECT 2", "SET a 1", "EXEC")[-1]
-    assert str(refused) == "CROSSSLOT Keys in request don't hash to the same slot"
+    assert str(refused).startswith("CROSSSLOT ") and "Keep its keys in one database" in str(refused)
     assert "spread over the nodes" not in caplog.text
     assert client.pipeline("MULTI", "SELECT 2", "SET a 1", "SET b 2", "EXEC", "MGET a b")[-2:] == [
         [b"OK", b"OK", b"OK"], [b"1", b"2"]]
@@ -223,7 +223,7 @@ def test_a_transaction_stays_in_one_of_them(nodes, caplog):
 
 def test_crossslot_tells_a_plain_client_of_them(nodes):
     client = nodes.new_client(0)
-    for commands in ["MULTI", "DEL a", "DEL b", "EXEC"], ["EVAL return 2 a b"], ["BRPOPLPUSH a b 0"]:
+    for commands in ["MULTI", "RENAME a b", "EXEC"], ["EVAL return 2 a b"], ["BRPOPLPUSH a b 0"]:
         error, _, advice = str(client.pipeline(*commands)[-1]).partition(": ")
         assert error == "CROSSSLOT Keys in request don't hash to the same slot"
         assert advice.index("PORT/1,") < advice.index("{tag}") < advice.index("cluster-standalone yes")

@@ -143,17 +143,6 @@ def test_in_a_whole_database_all_keys_are_together(cluster):
     assert run_all(cluster, "SORT s BY * GET *", "SORT_RO s BY * GET # DESC") == [[b"1", b"2"], [b"b", b"a"]]
     assert run_all(cluster, "DBSIZE", "SCAN 0 COUNT 100")[0] == 3
     assert cluster.run("RANDOMKEY") in (b"a", b"b", b"s")
-    assert is_error(run_all(cluster, "MULTI", "SET a 1", "SELECT 0", "SET a 1", "EXEC")[-1],
-                    "CROSSSLOT Keys in request don't hash to the same slot")
     cluster.run("SELECT", "0")
     assert str(cluster.run("SORT", "s", "BY", "*")).startswith("ERR BY option of SORT denied in Cluster mode")
     assert is_error(cluster.run("SWAPDB", "0", "1"), "ERR SWAPDB is not allowed in cluster mode")
-
-
-def test_a_transaction_stays_in_one_slot(cluster):
-    assert run_all(cluster, "MULTI", "SET {t}a 1", "SET {t}b 2", "PING", "EXEC")[-1] == [
-        b"OK", b"OK", b"PONG"]
-    run_all(cluster, "MULTI", "SET a 1", "SET b 2")
-    assert is_error(cluster.run("EXEC"),
-                    "CROSSSLOT Keys in request don't hash to the same slot")
-    assert run_all(cluster, "GET a", "EXEC")[0] is None

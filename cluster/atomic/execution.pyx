@@ -323,7 +323,7 @@ cdef class Execution(Proposer):
             return
         if self.keys and not self.may_change(view.written):
             return
-        if is_too_large(changes):
+        if is_too_large(view, changes):
             self.end(write_limit.TOO_LARGE)
             return
         self.commit(changes, read_ms)
@@ -484,7 +484,8 @@ cdef class Execution(Proposer):
             return
         if self.runs > RUNS_MAX and (
                 self.runs > RUNS_MAX + RUNS_PER_KEY * len(self.task.keys)
-                or self.coordinator.env.steady_ms() - self.began_ms > self.levels.write_timeout_ms):
+                or (self.coordinator.env.steady_ms() - self.began_ms > self.levels.write_timeout_ms
+                    and not self.task.ends_transaction())):
             self.end(TOO_MANY_RUNS)
             return
         if not self.lock_more((*self.view.states, *wanted)):
@@ -664,9 +665,10 @@ cdef object refusal_for(error):
     return text if isinstance(text, Failure) else Failure(text, True)
 
 
-cdef bint is_too_large(list changes) except -1:
+cdef bint is_too_large(View view, list changes) except -1:
     cdef Py_ssize_t size = bytes_in(changes)
-    if size + VERSION_BYTES * len(changes) > <Py_ssize_t>write_limit.BYTES_MAX:
+    cdef Py_ssize_t entry_bytes = size + VERSION_BYTES * len(changes)
+    if entry_bytes > <Py_ssize_t>write_limit.BYTES_MAX and entry_bytes > view.write_bytes_max():
         return True
     return size > RECORD_BYTES_MAX and any([change.size > RECORD_BYTES_MAX for change in changes])
 

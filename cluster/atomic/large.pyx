@@ -155,6 +155,14 @@ cdef class LargeCollections:
         """Return at most the size of the items that the run has set."""
         return sum([added_bytes(stored, draft) for stored, draft in self.drafts.items()])
 
+    def bytes_changed(self, bytes stored):
+        """Return the size of the items that the run has set or removed in one collection."""
+        cdef Draft draft = self.drafts.get(stored)
+        if draft is None:
+            return 0
+        return bytes_in(draft.changes) + len(draft.changes) * (VERSION_BYTES + PLACE_BYTES + len(
+            stored if draft.copy.index is None else draft.copy.index.items))
+
     def end(self, bint is_proposed):
         """The command has ended, and its writes are on their way or not."""
         cdef Draft draft

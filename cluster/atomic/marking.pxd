@@ -12,6 +12,7 @@ cdef struct Sight:                     # what a step has to know of a key
     uint64_t deadline_ms               # that version's own, unless it is marked
     uint64_t changes_ms                # when the key or one of its fields expires next, or 0
     uint64_t lane                      # of the mark on any of its siblings, or 0
+    Py_ssize_t value_bytes             # of its record
     bint is_marked                     # the version that it shows has that mark
     bint is_live, is_collection
     bint has_timed_fields
@@ -28,4 +29,5 @@ cdef int put_mark(KeyspaceView keyspace, bytes key, const Sight* sight, uint64_t
 cdef int remove_mark(KeyspaceView keyspace, bytes key, const Sight* sight, uint64_t deadline_ms) except -1
 cdef int keep_deadline(KeyspaceView keyspace, bytes key, uint64_t deadline_ms) except -1
 cdef int log_replacement(View view, bytes key) except -1
+cdef bint log_replacements_ahead(View view, list keys, uint64_t lane) except -1
 cdef int note_aliases(View view, dict versions) except -1

@@ -16,6 +16,7 @@ All functions need a View that `passes_marks`, and may raise NeedsDisk.
 """
 
 from cluster.atomic.receipts cimport RECEIPT_MS
+from cluster.commits.logs cimport CommitLogs
 from cluster.placement.keys cimport PREFIX_BYTES
 from cluster.storage.hidden_keys cimport ALIAS_ORIGIN, hidden_key
 from cluster.storage.replica cimport slot_of
@@ -40,6 +41,7 @@ from cluster.versions.causal import observe_annotations
 from cluster.versions.head import key_deadline_ms, summary_of
 
 ALIAS = Struct("<6Q")
+REPLACEMENT_BYTES_MAX = 16 << 20   # from which on an entry takes no further writes that have replaced marks
 
 
 cdef int need_all(View view, list keys) except -1:
@@ -62,6 +64,7 @@ cdef int look_at(View view, bytes key, Sight* sight) except -1:
     view.valued[key] = True
     if not is_found:
         return 0
+    sight.value_bytes = row.value_bytes
     sight.lane, sight.is_collection = lane_in(row.expiry), is_head(&row)
     if sight.is_collection:
         shown = Unwrapped(NULL, 0, row.hlc, row.actor, row.expiry, 0, row.tombstone)
@@ -126,13 +129,40 @@ cdef int keep_deadline(KeyspaceView keyspace, bytes key, uint64_t deadline_ms) e
 cdef int log_replacement(View view, bytes key) except -1:
     """Put the write that has replaced a mark into the log. It may lie at this node alone, and the next leader
     must not find the mark again."""
-    cdef State state = view.state(key)
-    cdef Sibling shown = winner(state)
-    cdef int partition = view.coordinator.roster.plan_of(key).partition
-    if shown is not None and not shown.actor & LOG_ACTOR and (
-            shown.hlc >= view.coordinator.replica.verified[partition]):
-        view.written[key] = state
+    if unlogged_dot(view, key) is not None:
+        view.written[key] = view.state(key)
     return 0
+
+
+cdef bint log_replacements_ahead(View view, list keys, uint64_t lane) except -1:
+    """Return whether the writes that have replaced a lane's marks are too large for one entry. The run has
+    then logged some of them, as writes that it has seen (seen_writes.pyx), and must do nothing else."""
+    cdef Py_ssize_t size = 0
+    cdef dict dots = {}
+    cdef Row row
+    for key in keys:
+        if not find(view, key, &row) or lane_in(row.expiry) == lane:
+            continue
+        if (dot := unlogged_dot(view, key)) is None:
+            continue
+        if size >= REPLACEMENT_BYTES_MAX:
+            view.written.update({one: view.state(one) for one in dots})
+            view.seen_writes = dots
+            return True
+        dots[key] = dot
+        size += row.value_bytes
+    return False
+
+
+cdef tuple unlogged_dot(View view, bytes key):
+    """Return the dot that a stored key shows, or None if every later leader will have that version."""
+    cdef CommitLogs logs = <CommitLogs>view.coordinator.logs
+    cdef Sibling shown = winner(view.state(key))
+    cdef int partition = view.coordinator.roster.plan_of(key).partition
+    if shown is None or shown.actor & LOG_ACTOR or shown.hlc < view.coordinator.replica.verified[partition]:
+        return None
+    dot = shown.hlc, shown.actor
+    return None if dot in logs.seen_writes or dot in logs.older_seen_writes else dot
 
 
 cdef inline bint find(View view, bytes key, Row* row) except -1:

@@ -49,6 +49,10 @@ cdef class Task(Sink):
         """Return whether a key is read only once a run has looked at it."""
         return False
 
+    def ends_transaction(self):
+        """Return whether it releases the keys of a transaction, which this node's limits must not prevent."""
+        return False
+
     def may_pass_marks(self, key):
         """Return whether it is shown the old value of a stored key that a transaction across slots holds."""
         return False

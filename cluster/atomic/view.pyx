@@ -326,10 +326,16 @@ cdef class View:
         is added up now and then."""
         self.counted_bytes += size
         if self.counted_bytes % UNCHECKED_BYTES_MAX < size and not self.is_too_large:
-            self.is_too_large = size + bytes_written(self) > write_limit.BYTES_MAX
+            self.is_too_large = size + bytes_written(self) > self.write_bytes_max()
         if self.is_too_large:
             raise StoreError(write_limit.TOO_LARGE)
         return 0
+
+    def write_bytes_max(self):
+        """Return the limit on the run's entry."""
+        if self.execution is not None and self.execution.task.ends_transaction():
+            return write_limit.ENTRY_BYTES_MAX
+        return write_limit.BYTES_MAX
 
     def written_bytes(self):
         """Add up the overlay."""

@@ -179,7 +179,7 @@ cdef class Append:
             if entry.is_new and entry.count:
                 stored, versions = stored + 1, versions + entry.count
         if stored and self.logs.slots.store.is_full and not self.frame.header.flags & RECOVERED:
-            self.coordinator.replica.admit(self.new_versions())
+            self.logs.full_disks.admit_here(self.new_versions())
         if stored == self.count:
             return self.logs.slots.fill(self.rebuilt or self.frame.body[:self.frame.body_bytes], versions)
         cdef BodyWriter writer = new_writer(stored, len(self.rebuilt or b"") + self.frame.body_bytes)

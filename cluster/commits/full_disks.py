@@ -8,6 +8,9 @@ the last one. It applies all that it has logged. So it can vote, follow and lead
 A leader refuses an entry that a majority would refuse before it logs it, and a full leader steps aside only
 if the others have room. Otherwise each refused write would cost an election, and fail the deletes behind it.
 Wrong knowledge costs just that, since each replica judges an entry by itself.
+
+A transaction across slots holds no new keys on a full disk, unless it only removes data. But the keys that it
+holds are always released, even by a commit that adds data. The reserve keeps room for that.
 """
 
 from collections.abc import Callable
@@ -16,7 +19,8 @@ from typing import Any
 from cluster.bus.wire import frame_of
 from cluster.commits.entries import tail_versions
 from cluster.errors import DiskFull
-from cluster.items.removals import only_remove
+from cluster.items.removals import only_remove, sorted_by_step
+from cluster.quorum.levels import QUORUM
 
 EXPIRY_MS = 3000               # of a member's word that it is full
 MOST_ARE_FULL = ("MISCONF writes are refused: too many replicas of this key have a full disk. Delete keys, "
@@ -69,10 +73,30 @@ class FullDisks:
     def admit(self, plan: Any, level: int, versions: list[Any]) -> None:
         """Raise WriteRefused unless this node may propose entries with these Versions."""
         if self.env.store.is_full:
-            self.replica.admit(versions)
+            self.admit_here(versions)
         elif not all(map(self.has_room, plan.replicas)) and not self.most_have_room(plan, level) and (
-                not only_remove(self.replica, versions)):
+                not only_remove(self.replica, sorted_by_step(self.roster, versions)[0])):
             raise DiskFull(self.refusal)
+
+    def admit_here(self, versions: list[Any]) -> None:
+        """Raise WriteRefused unless this node's full disk logs entries with these Versions. It has kept no
+        room for a part that it has refused, and leaves the end of that to the others if they can take it."""
+        others, weight, endings = sorted_by_step(self.roster, versions)
+        for key in endings:
+            if key not in self.replica.open_parts and self.most_have_room(self.roster.plan_for(key), QUORUM):
+                self.env.store.admit_addition()
+        if others:
+            self.replica.admit(others)
+        if weight or endings:
+            self.env.store.admit_step(weight)
+
+    def takes_additions(self, plan: Any) -> bool:
+        """Return whether no full disk stands in the way of an entry that this node proposes."""
+        return not self.env.store.is_full and (not self.until_ms or self.most_have_room(plan, QUORUM))
+
+    def held_weight(self) -> int:
+        """Return how many bytes this replica may have to store until all its keys are released."""
+        return sum(weight for _, _, weight in self.replica.open_parts.values())
 
     def is_logged(self, version: Any) -> bool:
         """Return whether a Version belongs to an entry that this replica holds."""

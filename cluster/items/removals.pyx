@@ -9,6 +9,8 @@ Followers, hints and repair bring records without their commands, so the records
     a stream's own state, or a group's  changes when entries are removed, and counts only beside a tombstone
     other items                         only if they are the smaller part of a collection that they replace,
                                         as after an LTRIM of most of a list (atomic/large.pyx)
+
+The entry of a transaction across slots is told by its hidden records (storage/hidden_keys.pxd).
 """
 
 from cluster.items.claims cimport head_in
@@ -17,6 +19,7 @@ from cluster.items.indexes cimport Indexes
 from cluster.items.layout cimport LOOSE, prefix_of
 from cluster.placement.keys cimport (
     DATABASE_AT, RECEIPTS, SLOTS, is_item_database, is_item_key, item_prefix_bytes)
+from cluster.storage.hidden_keys cimport ONLY_REMOVES_AT, held_weight, is_alias_key, is_part_key
 from cluster.storage.replica cimport slot_of
 from cluster.versions.head cimport Head, live_items
 from cluster.versions.version cimport Version
@@ -34,7 +37,8 @@ def only_remove(replica, list versions):
         if version.tombstone:
             has_tombstone = True
         elif slot_of(version.key) != SLOTS and version.key[DATABASE_AT] == RECEIPTS:
-            continue
+            if weight_in(version):
+                return False
         elif is_item(version.key) and version.key[item_prefix_bytes(version.key)] == LOOSE:
             has_state = True
         elif is_item(version.key):
@@ -48,6 +52,34 @@ def only_remove(replica, list versions):
     if added_bytes:
         return 2 * added_bytes < sum([replaced_bytes(replica, key, head) for key, head in large])
     return has_tombstone or not has_state
+
+
+def sorted_by_step(roster, list versions):
+    """Return the Versions of entries that neither end a part of a transaction nor hold keys only to remove
+    data, the weight of the entries that do the second, and a hidden key of each that does the first.
+    That is the key of its part, or of an alias if a mark had no part."""
+    cdef dict ending = {}, entries = {}
+    cdef set removing = set()
+    cdef Py_ssize_t weight = 0
+    cdef Version version
+    for version in versions:
+        partition = -1 if slot_of(version.key) == SLOTS else roster.plan_for(version.key).partition
+        entries.setdefault(partition, []).append(version)
+        if weight_in(version):
+            if version.value[ONLY_REMOVES_AT]:
+                weight += weight_in(version)
+                removing.add(partition)
+        elif is_part_key(version.key, len(version.key)):
+            ending[partition] = version.key
+        elif is_alias_key(version.key, len(version.key)):
+            ending.setdefault(partition, version.key)
+    others = [version for partition, entry in entries.items()
+              if partition not in ending and partition not in removing for version in entry]
+    return others, weight, list(ending.values())
+
+
+cdef Py_ssize_t weight_in(Version version) except -1:
+    return held_weight(version.value, len(version.value)) if is_part_key(version.key, len(version.key)) else 0
 
 
 cdef bint is_item(bytes key) except -1:

@@ -6,7 +6,7 @@ either. The open parts of transactions across slots are always noted, so that no
 """
 
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, WHOLE, is_item_database
-from cluster.storage.hidden_keys cimport is_part_key
+from cluster.storage.hidden_keys cimport held_weight, is_part_key
 from cluster.versions.expiry cimport deadline_or_never, has_expiry
 from cluster.versions.row cimport LOG_ACTOR
 
@@ -93,7 +93,7 @@ cdef int note_part(dict open_parts, bytes key, const Row* row) except -1:
     if has_expiry(row.expiry) or not row.value_bytes:
         open_parts.pop(key, None)
     else:
-        open_parts[key] = row.hlc, row.value[0]
+        open_parts[key] = row.hlc, row.value[0], held_weight(row.value, row.value_bytes)
     return 0
 
 

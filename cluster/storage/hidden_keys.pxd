@@ -6,10 +6,11 @@ They have the form of a receipt's key (atomic/receipts.pyx), with an origin and 
     alias  := slot and bucket of the user's key      | 255 | 12 u16 | 0xFC | 3 zero bytes | digest u64
 
 The last number is little-endian. The parts of a partition are neighbours, so one short scan finds them.
+A replica reads only the start of a part's value, which says how much room its disk must keep.
 """
 
 from cluster.placement.keys cimport DATABASE_AT, PREFIX_BYTES, RECEIPT_NAME_BYTES, RECEIPTS, SLOTS
-from cluster.versions.fields cimport put_u64
+from cluster.versions.fields cimport Input, put_u64, take_number
 from libc.stdint cimport uint8_t, uint64_t
 from libc.string cimport memcmp, memset
 
@@ -19,6 +20,9 @@ cdef enum:
     HIDDEN_NUMBER_AT = HIDDEN_KEY_BYTES - 8
     PART_ORIGIN = 0xFD
     ALIAS_ORIGIN = 0xFC
+    HELD_PART = 1                      # the first byte of its value
+    ONLY_REMOVES_AT = 1
+    WEIGHT_AT = 2
 
 
 cdef inline bytes hidden_key(int slot, uint8_t bucket, uint8_t origin, uint64_t number):
@@ -37,3 +41,16 @@ cdef inline bytes hidden_key(int slot, uint8_t bucket, uint8_t origin, uint64_t 
 cdef inline bint is_part_key(const char* key, Py_ssize_t size) noexcept nogil:
     return (<uint8_t>key[DATABASE_AT] == RECEIPTS and size == HIDDEN_KEY_BYTES
             and <uint8_t>key[0] < SLOTS >> 8 and memcmp(key + PREFIX_BYTES, b"\xfd\0\0\0", 4) == 0)
+
+
+cdef inline bint is_alias_key(const char* key, Py_ssize_t size) noexcept nogil:
+    return (<uint8_t>key[DATABASE_AT] == RECEIPTS and size == HIDDEN_KEY_BYTES
+            and <uint8_t>key[0] < SLOTS >> 8 and memcmp(key + PREFIX_BYTES, b"\xfc\0\0\0", 4) == 0)
+
+
+cdef inline uint64_t held_weight(const char* value, Py_ssize_t size) except? 0:
+    """Return how many bytes the end of a stored part may write, or 0 unless it is held."""
+    if size <= WEIGHT_AT or value[0] != HELD_PART:
+        return 0
+    cdef Input source = Input(<const uint8_t*>value + WEIGHT_AT, <const uint8_t*>value + size)
+    return take_number(&source)

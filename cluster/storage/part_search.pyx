@@ -1,6 +1,6 @@
 """A walk that finds the open parts of transactions across slots (hidden_keys.pxd)."""
 
-from cluster.storage.hidden_keys cimport HIDDEN_NUMBER_AT, PART_ORIGIN, hidden_key, is_part_key
+from cluster.storage.hidden_keys cimport HIDDEN_NUMBER_AT, PART_ORIGIN, held_weight, hidden_key, is_part_key
 from cluster.storage.store cimport Walk
 from cluster.versions.expiry cimport has_expiry
 from cluster.versions.row cimport Row
@@ -25,5 +25,5 @@ cdef class PartSearch(Walk):
     cdef int take(self, const char* key, uint32_t key_bytes, const Row* row) except -1 nogil:
         if is_part_key(key, key_bytes) and row.value_bytes and not has_expiry(row.expiry):
             with gil:
-                self.found[key[:key_bytes]] = row.hlc, row.value[0]
+                self.found[key[:key_bytes]] = row.hlc, row.value[0], held_weight(row.value, row.value_bytes)
         return 1

@@ -60,6 +60,11 @@ cdef class Store:
         """Raise WriteRefused unless there is room for a write that only removes data."""
         raise NotImplementedError
 
+    def admit_step(self, weight):
+        """Raise WriteRefused unless a store that `is_full` has room to hold keys of this weight for a
+        transaction, and to release them. A step that holds none is always taken."""
+        raise NotImplementedError
+
     def has_spare_room(self):
         """Return whether a store that `is_full` can spare some reserve for writes that it has missed."""
         raise NotImplementedError

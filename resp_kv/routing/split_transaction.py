@@ -114,7 +114,7 @@ class SplitTransaction:
                           if step.place is Place.LEADER or step.row.route == Route.SCRIPT]
             check_commands(router, job, [(step.row, step.args) for step in at_leaders],
                            [step.stored for step in at_leaders])
-            check_size(Divided(job, named))
+            check_size(job, named)
         self.generator = self.run()
 
     # -- where each command runs --------------------------------------------------------------

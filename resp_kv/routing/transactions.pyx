@@ -80,8 +80,7 @@ cdef object start_across(router, client, Job job, list named, int db):
     check_keys(router, job, job.stored)
     check_commands(router, job, job.queued, named)
     check_map(pipeline, job.stored, True)
-    divided = Divided(job, named)
-    check_size(divided)
+    check_size(job, named)
     if client.transaction.writes:
         note_writes(pipeline, job.stored, job.levels.write)
     pending = (pipeline.reserve_exclusive(silent(client)) if db != client.db
@@ -91,6 +90,7 @@ cdef object start_across(router, client, Job job, list named, int db):
     end(client)
     client.select(db)
     resolve = partial(count_outcome, job, (<object>pending).resolve)
+    divided = Divided(job, named)
     pipeline.coordinator.roster.commands += len(divided.keys)      # each needs a leader: see affinity.py
     pipeline.coordinator.roster.logged_commands += len(divided.keys)
     router.across.submit(job, divided, resolve if db == job.db else partial(undo_select, job, resolve))

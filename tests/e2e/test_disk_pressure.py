@@ -4,6 +4,7 @@ import os
 import time
 
 import pytest
+import redis
 
 from tests.e2e.cluster import accepted
 from tests.e2e.server import eventually
@@ -116,3 +117,27 @@ def test_a_leader_with_room_gives_its_estimate_for_full_replicas(tmp_path):
         cluster.use_database(1)
         link = leader.link()
         eventually(is_explained)
+
+
+def test_transactions_across_slots_fill_the_disks_and_leave_no_key_held(tmp_path):
+    def store(count):
+        batch = [f"key:{len(keys) + number}" for number in range(count)]
+        client.pipeline().incrby("count", count).mset({key: os.urandom(VALUE_BYTES) for key in batch}).execute()
+        keys.extend(batch)
+
+    with nodes_on_small_disks(tmp_path, 3) as (nodes, _):
+        client, keys = nodes[0].client(), []
+        with pytest.raises(redis.ResponseError, match="MISCONF"):
+            while True:
+                store(BATCH)
+        keep_full(nodes)
+        with pytest.raises(redis.ResponseError, match="MISCONF"):
+            store(2)
+        reading = client.pipeline()
+        reading.watch("count", *keys[-2:])
+        reading.multi()
+        reading.get("count").exists(*[f"key:{number}" for number in range(len(keys) + BATCH)])
+        assert reading.execute() == [b"%d" % len(keys), len(keys)]
+        assert eventually(lambda: accepted(client.pipeline().delete(*keys[:5]).execute)) == [5]
+        assert client.delete(*keys) == len(keys) - 5
+        assert_writes_resume(nodes)

@@ -52,6 +52,9 @@ class Reserve:
 
     note_garbage = admit_removal
 
+    def admit_step(self, weight):
+        pass
+
 
 class Machine:
     """`forgotten`: [(from_us, to_us)] of writes that a power loss took, see history.Key.at_risk;

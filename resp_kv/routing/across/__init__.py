@@ -1,6 +1,7 @@
 """MULTI and WATCH over several slots of a spread database, as a layer above the commit logs (decision 0090).
 
     admission   which transactions may go this way
+    bounds      what HOLD settles, so that no limit stops a part from finishing
     division    their commands by key, and the replies put together again
     scheduler   which of a node's transactions run now, and together
     attempt     the protocol at the client's node; `reading` is that of transactions which only read

@@ -17,7 +17,8 @@ from resp_kv.errors import CommandError
 OF_TWO_DATABASES = (f"{CROSS_SLOT}: a transaction with keys of a whole database has none of another "
                     "database. Keep its keys in one database, or send a transaction for each")
 KEYS_MAX = 50_000
-BYTES_MAX = 32 << 20
+BYTES_MAX = 40 << 20               # the largest pair has to pass, and all may become one record
+cdef Py_ssize_t WORD_BYTES = 10    # that each word counts beside its own
 TOO_LARGE = (f"EXECABORT Transaction discarded because one across slots has at most {KEYS_MAX} keys and "
              f"{BYTES_MAX >> 20} MB of commands; nothing was done")
 
@@ -51,9 +52,18 @@ def check_commands(router, Job job, list commands, list named):
             raise cross_slot(router, job, f"a transaction with '{row.name}'{which} cannot span slots")
 
 
-def check_size(divided):
-    """Raise CommandError if a Divided transaction is too large."""
-    if len(divided.keys) > KEYS_MAX or divided.size > BYTES_MAX:
+def check_size(Job job, list named):
+    """Raise CommandError if a transaction is too large, before anything of it is copied. Its parts store each
+    command in RESP, and each key once more. A command that divides repeats its other words for each key."""
+    cdef Py_ssize_t size = bytes_in(job.stored), at
+    cdef Command row
+    cdef list args, own
+    for at, (row, args) in enumerate(job.queued):
+        own = named[at]
+        size += bytes_in(args)
+        if row.route == SCATTER and len(own) > 1:
+            size += len(own) * bytes_in(args[:1] + args[1 + row.key_step * len(own):])
+    if size > BYTES_MAX or (len(job.stored) > KEYS_MAX and len(set(job.stored)) > KEYS_MAX):
         raise CommandError(TOO_LARGE)
 
 
@@ -73,3 +83,10 @@ cdef object cross_slot(router, Job job, str reason):
         if own and not (row.route in (SCATTER, MIGRATE) or are_together(own) or is_crossing(row, own)):
             return router.cross_slot(job.home, reason)
     return router.cross_slot(job.home, reason, works_without_multi=True)
+
+
+cdef Py_ssize_t bytes_in(list words) except -1:
+    cdef Py_ssize_t size = 0
+    for word in words:
+        size += WORD_BYTES + len(word)
+    return size

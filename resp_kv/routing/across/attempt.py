@@ -136,7 +136,8 @@ class Attempt(Group):
             return True
         self.held += [partition for partition, answer in holds.answers.items()
                       if answer.verdict in (Verdict.DONE, Verdict.REPEATED)]
-        self.unheard += holds.failures
+        self.unheard += [partition for partition, failure in holds.failures.items()
+                         if partition not in holds.spared and not is_lack_of_room(failure)]
         yield from self.abort()
         self.heed(holds)
         if not holds.failures and (self.first is not None or self.last):
@@ -223,3 +224,9 @@ class Attempt(Group):
             elif self.levels.write not in (QUORUM, SERIAL, majority):
                 failures[answer.partition] = UNCONFIRMED
         return failures
+
+
+def is_lack_of_room(failure: Failure) -> bool:
+    """Return whether a HOLD has met full disks. An ABORT for each such refusal would use up their reserve. If
+    an earlier copy of the step has been stored after all, the resolver finds it."""
+    return failure.definite and "MISCONF" in failure

@@ -10,6 +10,7 @@ from resp_kv.routing.execute.command_keys cimport known_row
 from cluster.errors import StoreError
 from cluster.quorum.failure import refusal
 from resp_kv.commands import load
+from resp_kv.errors import CommandError, ProtocolError
 
 DAMAGED = refusal("ERR internal error: a transaction has a command that is not run for another node")
 
@@ -42,6 +43,8 @@ cdef bytes run_commands(CommandContext context, Share share, bint is_late):
             run_words(context, row, parser.argv, parser.argc)
             if is_late and row.is_write and sight.is_live and sight.is_collection:
                 keep_deadline(keyspace, share.key, sight.deadline_ms)
+    except (ProtocolError, CommandError):
+        raise StoreError(DAMAGED) from None
     finally:
         parser.restart()
         parser.release()

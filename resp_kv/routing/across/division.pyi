@@ -13,6 +13,7 @@ class Joined:
     parts: dict[int, Part]
     time_ms: int
     reply_bytes: int
+    weight: int
     partial_error: bytes | None
     def __init__(self, roster: Any, transactions: list[Divided]) -> None: ...
     def use_home(self, home: int) -> None: ...

@@ -12,7 +12,7 @@ from libc.stdint cimport uint64_t
 from resp_kv.commands.row cimport SCATTER, Command
 from resp_kv.resp.encoding cimport behind_reply, encoded_reply, write_command
 from resp_kv.resp.writer cimport ReplyBuffer
-from resp_kv.routing.across.parts cimport Part, Share, new_part, new_share
+from resp_kv.routing.across.parts cimport HELD, Part, Share, new_part, new_share
 from resp_kv.routing.execute.job cimport Job, database_after, may_have_effects
 
 from cluster.errors import StoreError
@@ -22,6 +22,11 @@ from resp_kv.routing.across_slots import GETTING, SETTING
 from resp_kv.routing.execute.watching import dot_words
 
 cdef bytes ONE_ELEMENT = b"*1\r\n"
+cdef frozenset REMOVING = frozenset((
+    "del", "unlink", "getdel", "delex", "delifeq", "kv.del", "json.del", "json.forget", "hdel", "hgetdel",
+    "srem", "spop", "lpop", "rpop", "lmpop", "blpop", "brpop", "blmpop", "lrem", "ltrim", "zrem", "zpopmin",
+    "zpopmax", "zmpop", "bzpopmin", "bzpopmax", "bzmpop", "zremrangebylex", "zremrangebyrank",
+    "zremrangebyscore", "xdel", "xdelex", "xtrim", "xack", "xackdel", "xgroup|destroy", "xgroup|delconsumer"))
 
 
 @cython.final
@@ -44,6 +49,7 @@ cdef class Divided:
     cdef readonly dict keys                # all stored keys
     cdef readonly Py_ssize_t size          # of its commands
     cdef readonly bint has_effects
+    cdef bint may_add                      # data, which a full disk refuses
     cdef readonly bint may_fail_in_part    # one piece of a command may fail while another one writes
 
     def __init__(self, Job job, list named):
@@ -85,6 +91,7 @@ cdef class Divided:
         piece.key, piece.db, piece.text = key, db, out.start[:out.size]
         piece.has_effects = may_have_effects(row)
         self.has_effects |= piece.has_effects
+        self.may_add = self.may_add or (row.is_write and row.name not in REMOVING)
         self.size += out.size
         self.pieces.append(piece)
         return 0
@@ -99,6 +106,7 @@ cdef class Joined:
     cdef readonly dict parts
     cdef readonly uint64_t time_ms         # the latest at which a partition has looked at its keys
     cdef readonly Py_ssize_t reply_bytes
+    cdef readonly Py_ssize_t weight        # of the parts that are held
     cdef dict positions                    # stored key -> how much of its replies has been handed out
     cdef readonly bytes partial_error      # of a write that has failed for some of its keys; see `replies`
 
@@ -120,6 +128,9 @@ cdef class Joined:
                     share.commands = piece.text
         for share, texts in later.items():
             share.commands = b"".join(texts)
+        if not any([transaction.may_add for transaction in transactions]):
+            for part in self.parts.values():
+                (<Part>part).only_removes = True
 
     cdef Share share_of(self, Roster roster, bytes key, int db):
         cdef Share share = self.shares.get(key)
@@ -156,6 +167,7 @@ cdef class Joined:
         for answer in answers.values():
             part = self.parts[answer.partition]
             part.since_hlc = answer.since_hlc
+            self.weight += answer.weight if answer.state == HELD else 0
             self.time_ms = max(self.time_ms, answer.time_ms)
             part.changes_ms = answer.changes_ms
             for at, share in enumerate(part.shares):

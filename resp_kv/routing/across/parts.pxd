@@ -35,6 +35,7 @@ cpdef enum Fields:         # that an encoded part has
     VERSIONS = 16
     REPLIES = 32
     TIMES = 64
+    LIMITS = 128
 
 
 cdef class Header:
@@ -60,6 +61,9 @@ cdef class Share:
 cdef class Part:
     cdef public int partition
     cdef public int state, verdict
+    cdef public Py_ssize_t weight          # see bounds.pyx; 0 until a leader has looked at its keys
+    cdef public bint only_removes          # no command of its attempt adds data, so a full disk may hold it
+    cdef public tuple limits               # under which its trial has run
     cdef public Header header
     cdef public list shares
     cdef public list partitions            # of a home: the others

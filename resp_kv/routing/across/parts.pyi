@@ -54,6 +54,8 @@ class Part:
     partition: int
     state: int
     verdict: int
+    weight: int
+    only_removes: bool
     header: Header
     shares: list[Share]
     partitions: list[int]

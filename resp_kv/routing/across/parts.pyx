@@ -8,7 +8,8 @@ A *lane* runs one attempt at a time, and has one record in each partition (clust
 Its next attempt has a greater number, and replaces that. A held part and the committed part of a home are
 *open*: they have no deadline. All others last as long as receipts do.
 
-    part    := state | verdict | fields | partition | [header] | [times] | count partition* | count share*
+    part    := state | only_removes | weight | verdict | fields | partition | [header] | [times]
+               | [count limit*] | count partition* | count share*
     header  := lane | number | age_hlc | began_ms | origin | home | resp
     times   := time_ms | changes_ms | since_hlc
     share   := [key:text db has_effects] [commands:text] [watch:text] [hlc actor annotation deadline_ms]
@@ -21,6 +22,7 @@ cimport cython
 from cluster.storage.hidden_keys cimport HIDDEN_NUMBER_AT, PART_ORIGIN, hidden_key
 from cluster.versions.expiry cimport LANE_WIDTH
 from cluster.versions.fields cimport put_number, take_count, take_number, take_text
+from libc.stdint cimport INT32_MAX
 
 from cluster.versions.fields import Malformed
 
@@ -116,6 +118,8 @@ cdef int write_part(ReplyBuffer out, Part part, int fields) except -1:
     if part.header is None:
         fields &= ~HEADER
     write_number(out, part.state)
+    write_number(out, part.only_removes)
+    write_number(out, part.weight)
     write_number(out, part.verdict)
     write_number(out, fields)
     write_number(out, part.partition)
@@ -125,6 +129,10 @@ cdef int write_part(ReplyBuffer out, Part part, int fields) except -1:
         write_number(out, part.time_ms)
         write_number(out, part.changes_ms)
         write_number(out, part.since_hlc)
+    if fields & LIMITS:
+        write_number(out, len(part.limits))
+        for limit in part.limits:
+            write_number(out, limit)
     write_number(out, len(part.partitions))
     for partition in part.partitions:
         write_number(out, partition)
@@ -181,6 +189,8 @@ cdef Part take_part(Input* source, bint with_shares):
     cdef Part part = new_part(0, [])
     cdef Py_ssize_t _i
     part.state = take_small(source)
+    part.only_removes = take_small(source) != 0
+    part.weight = min(take_number(source), <uint64_t>INT32_MAX)
     part.verdict = take_small(source)
     cdef int fields = take_small(source)
     part.partition = take_small(source)
@@ -190,6 +200,8 @@ cdef Part take_part(Input* source, bint with_shares):
         part.time_ms = take_number(source)
         part.changes_ms = take_number(source)
         part.since_hlc = take_number(source)
+    if fields & LIMITS:
+        part.limits = tuple([take_number(source) for _i in range(take_count(source, 1))])
     for _i in range(take_count(source, 1)):
         part.partitions.append(take_small(source))
     for _i in range(take_count(source, 1) if with_shares else 0):

@@ -51,7 +51,7 @@ class Resolver:
         self.scheduler = scheduler
         self.env = router.coordinator.env
         self.roster = router.coordinator.roster
-        self.open_parts: dict[bytes, tuple[int, int]] = router.coordinator.replica.open_parts
+        self.open_parts: dict[bytes, tuple[int, int, int]] = router.coordinator.replica.open_parts
         self.seen: dict[bytes, tuple[int, int]] = {}       # open part -> its stamp, and since when it waits
         self.inspected: set[tuple[int, int]] = set()       # lanes and partitions
         self.awaited: set[int] = set()                     # the lanes whose outcome it asks for
@@ -72,7 +72,7 @@ class Resolver:
                        State.COMMITTED.value: self.env.timers.anywhere(timers.OPEN_DECISION)}
         due: dict[object, bytes] = {}          # one held part of each lane, and all decisions
         self.seen = {}
-        for key, (hlc, state) in list(self.open_parts.items()):
+        for key, (hlc, state, _) in list(self.open_parts.items()):
             seen = earlier.get(key)
             if seen is None or seen[0] != hlc:
                 seen = hlc, now_ms
@@ -95,7 +95,7 @@ class Resolver:
 
     def held_parts(self, lane: int) -> set[tuple[int, int]]:
         """Return the partitions in which this replica has a held part of a lane, each with its stamp."""
-        return {(self.roster.plan_for(key).partition, hlc) for key, (hlc, state) in self.open_parts.items()
+        return {(self.roster.plan_for(key).partition, hlc) for key, (hlc, state, _) in self.open_parts.items()
                 if state == State.HELD and lane_of(key) == lane}
 
     def sweep(self, key: bytes) -> Steps:

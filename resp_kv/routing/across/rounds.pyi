@@ -13,6 +13,7 @@ class Round:
     step: Step
     header: Header
     requests: list[Part]
+    spared: list[int]
     objections: list[Part]
     answers: dict[int, Part]
     failures: dict[int, Failure]

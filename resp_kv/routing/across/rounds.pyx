@@ -2,13 +2,18 @@
 
 Partitions with the same replicas and the same leader share a job, as those of a batch do. Such a job waits
 for no key and for no election, so whatever it has not done goes again for each partition by itself.
+
+Only a window of jobs runs at a time, so that a large transaction neither fills the memory nor holds up other
+clients. How much a key weighs is guessed from the answers so far. A round sends no more once these show that
+the transaction will be refused.
 """
 
 cimport cython
 from cluster.atomic.task cimport Levels
 from cluster.bus.roster cimport Roster
+from resp_kv.routing.across.bounds cimport JOB_WEIGHT_MAX, refusal_of_sizes
 from resp_kv.routing.across.parts cimport (
-    DONE, MUST_WAIT, NEEDS_KEYS, Header, Part, Share, Step, new_part)
+    ABORT, DONE, HOLD, HOLD_FIRST, MUST_WAIT, NEEDS_KEYS, READ, WATCH, Header, Part, Share, Step, new_part)
 from resp_kv.routing.across.step_job cimport StepJob, answers_in, make_step_job
 from resp_kv.routing.execute.forwarding cimport route_job
 
@@ -17,15 +22,16 @@ from collections import deque
 from functools import partial
 
 from cluster.quorum.failure import Failure, as_failure
+from cluster.quorum.levels import QUORUM
 
 log = logging.getLogger(__name__)
 
 BROKEN = Failure("ERR internal error, see the server's log")
 
 cdef enum:
-    KEY_BYTES = 256                # that a key counts for beside its commands
-    JOB_BYTES_MAX = 256 << 10      # from which on a job takes no further partition
-    RUNNING_BYTES_MAX = 2 << 20    # from which on further jobs wait
+    GUESSED_KEY_BYTES = 2048       # that a key counts for beside its commands, before the first answer
+    BLIND_JOBS_MAX = 8             # for single partitions, before the first answer
+    RUNNING_BYTES_MAX = 4 << 20    # from which on further jobs wait
 
 
 @cython.final
@@ -41,8 +47,10 @@ cdef class Round:
     cdef readonly list requests, objections
     cdef readonly dict answers, failures
     cdef readonly Py_ssize_t jobs          # that it has sent
+    cdef readonly list spared              # the partitions that have failed without being asked
     cdef Py_ssize_t running_bytes
-    cdef bint is_sending
+    cdef Py_ssize_t key_count, weight, reply_bytes     # of the answers
+    cdef bint is_sending, has_resent
 
     def __init__(self, router, Step step, Header header, list requests, Levels levels, deadline=None,
                  client=None):
@@ -50,7 +58,10 @@ cdef class Round:
         self.step, self.header, self.requests = step, header, requests
         self.levels, self.deadline, self.client = levels, deadline, client
         self.answers, self.failures, self.objections = {}, {}, []
-        self.unsent = deque()
+        self.unsent, self.spared = deque(), []
+        if step == ABORT:                  # it must not fail for the replica that has made a HOLD fail
+            self.levels = Levels(QUORUM, QUORUM, levels.read_timeout_ms, levels.write_timeout_ms,
+                                 levels.flags)
 
     def start(self, then):
         """`then()` is called once, perhaps before this returns."""
@@ -59,11 +70,11 @@ cdef class Round:
         self.then = then
         for part in self.requests:
             scope = scope_of(self.roster, part, self.levels)
-            if scope not in groups or sizes[scope] >= JOB_BYTES_MAX:
+            if scope not in groups or sizes[scope] >= JOB_WEIGHT_MAX:
                 groups[scope], sizes[scope] = [], 0
                 self.unsent.append(groups[scope])
             (<list>groups[scope]).append(part)
-            sizes[scope] += size_of(part)
+            sizes[scope] += self.size_of(part)
         self.send_more()
 
     cpdef send_more(self):
@@ -72,7 +83,7 @@ cdef class Round:
         if self.is_sending:
             return
         self.is_sending = True
-        while self.unsent and self.running_bytes < RUNNING_BYTES_MAX:
+        while self.unsent and self.running_bytes < RUNNING_BYTES_MAX and not self.stop_if_refused():
             if sent_bytes >= RUNNING_BYTES_MAX:
                 self.roster.env.call_later(0, self.send_more)
                 break
@@ -82,11 +93,25 @@ cdef class Round:
             then, self.then = self.then, None
             then()
 
+    cdef bint stop_if_refused(self) except -1:
+        if not (self.key_count or self.failures) or self.step not in (HOLD, READ):
+            return False
+        failure = next(iter(self.failures.values()), None) or refusal_of_sizes(
+            self.router.node.config, self.weight if self.step == HOLD else 0, self.reply_bytes)
+        if failure is None:
+            return False
+        self.spared += [part.partition for requests in self.unsent for part in requests]
+        self.failures.update(dict.fromkeys(self.spared, failure))
+        self.unsent.clear()
+        return True
+
     cdef Py_ssize_t send(self, list requests) except -1:
         cdef StepJob job = make_step_job(self.roster, self.step, self.header, requests, self.levels)
         cdef Py_ssize_t size = 0
         for part in requests:
-            size += size_of(part)
+            size += self.size_of(part)
+        if self.has_resent and not self.key_count and self.step in (HOLD, READ):
+            size = max(size, RUNNING_BYTES_MAX // BLIND_JOBS_MAX)
         self.jobs += 1
         self.running_bytes += size
         job.client = self.client
@@ -117,16 +142,39 @@ cdef class Round:
     cdef int take(self, Part request, Part answer) except -1:
         cdef Part again
         if answer is None or answer.verdict == MUST_WAIT:
+            self.has_resent = True
             self.unsent.append([request])
         elif answer.verdict == NEEDS_KEYS:
             again = new_part(request.partition, answer.shares)
-            again.time_ms = request.time_ms
+            again.time_ms, again.weight = request.time_ms, answer.weight
             self.unsent.append([again])
         else:
             self.answers[request.partition] = answer
             if answer.verdict != DONE:
                 self.objections.append(answer)
+            elif self.step in (HOLD, HOLD_FIRST, READ, WATCH):
+                self.note_sizes(request, answer)
         return 0
+
+    cdef int note_sizes(self, Part request, Part answer) except -1:
+        cdef Share share
+        request.weight = answer.weight
+        self.key_count += len(request.shares)
+        self.weight += answer.weight
+        for share in answer.shares:
+            self.reply_bytes += len(share.replies)
+        return 0
+
+    cdef Py_ssize_t size_of(self, Part part) except -1:
+        cdef Py_ssize_t size = 0, key_bytes = GUESSED_KEY_BYTES
+        cdef Share share
+        if part.weight or not part.shares:
+            return part.weight or key_bytes
+        if self.key_count:
+            key_bytes = (self.weight + self.reply_bytes) // self.key_count
+        for share in part.shares:
+            size += max(key_bytes, len(share.key) + len(share.commands))
+        return size
 
 
 cpdef int scope_of(Roster roster, Part part, Levels levels) except? -1:
@@ -134,14 +182,6 @@ cpdef int scope_of(Roster roster, Part part, Levels levels) except? -1:
     if not part.shares:
         return part.partition
     return roster.wide_scope_of((<Share>part.shares[0]).key, levels.write)
-
-
-cdef Py_ssize_t size_of(Part part) except -1:
-    cdef Py_ssize_t size = KEY_BYTES
-    cdef Share share
-    for share in part.shares:
-        size += KEY_BYTES + len(share.key) + len(share.commands)
-    return size
 
 
 @cython.final

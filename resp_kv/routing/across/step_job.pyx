@@ -16,9 +16,9 @@ from cluster.versions.fields cimport Input, take_number
 from libc.stdint cimport uint8_t
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.routing.across.parts cimport (
-    ABORT, CHECK, COMMANDS, COMMIT, DECIDE, DONE, HEADER, HOLD, HOLD_FIRST, INSPECT, NAMES, READ, REPEATED,
-    REPLIES, TIMES, VALIDATE, VERSIONS, WATCH, WATCHES, Part, Share, part_key, take_header, take_part,
-    write_header, write_number, write_part)
+    ABORT, CHECK, COMMANDS, COMMIT, DECIDE, DONE, HEADER, HOLD, HOLD_FIRST, INSPECT, NAMES, READ,
+    REPEATED, REPLIES, TIMES, VALIDATE, VERSIONS, WATCH, WATCHES, Part, Share, part_key, take_header,
+    take_part, write_header, write_number, write_part)
 from resp_kv.routing.across.steps cimport run_step
 from resp_kv.routing.execute.context cimport CommandContext
 
@@ -61,6 +61,9 @@ cdef class StepJob(Job):
     def senders(self):
         """To its report, the job is one EXEC."""
         return [(self.client, [(EXEC, [b"exec"])])]
+
+    def ends_transaction(self):
+        return self.step in (DECIDE, COMMIT, ABORT)
 
     cpdef object run_for(self, CommandContext context, view):
         cdef bint releases = self.step in (DECIDE, COMMIT, ABORT)
@@ -106,20 +109,24 @@ def decoded_step(router, command):
         header = take_header(&source)
         while source.at < source.end:
             requests.append(take_part(&source, True))
-            check_request(roster, router.node.keyspaces, requests[-1])
+            check_request(roster, router.node.keyspaces, requests[-1], step in (INSPECT, WATCH))
     except (Malformed, OverflowError) as error:
         raise BadFrame(f"{DAMAGED}: {error}") from None
-    if step > WATCH or len({(<Part>part).partition for part in requests}) != len(requests):
+    if step > WATCH or header.home >= len(roster.plans) or (
+            step <= INSPECT and not header.lane) or (step < INSPECT and not header.number):
         raise BadFrame(DAMAGED)
-    return make_step_job(roster, <Step>step, header, requests, levels)
+    cdef StepJob job = make_step_job(roster, <Step>step, header, requests, levels)
+    if len(set(job.stored)) != len(job.stored):
+        raise BadFrame(DAMAGED)
+    return job
 
 
-cdef int check_request(Roster roster, list keyspaces, Part part) except -1:
+cdef int check_request(Roster roster, list keyspaces, Part part, bint has_only_keys) except -1:
     cdef Share share
-    if part.partition >= len(roster.plans):
+    if part.partition >= len(roster.plans) or (part.partitions and max(part.partitions) >= len(roster.plans)):
         raise BadFrame(DAMAGED)
     for share in part.shares:
-        if share.db >= len(keyspaces) or (share.key and not (
+        if share.db >= len(keyspaces) or ((share.key or has_only_keys) and not (
                 is_stored_key(share.key, len(share.key))
                 and roster.plan_of(share.key).partition == part.partition
                 and <uint8_t>share.key[DATABASE_AT] == (<Database>keyspaces[share.db]).database < WHOLE)):

@@ -21,7 +21,8 @@ Any step may come late, or twice. These invariants are checked, and a broken one
 
 cimport cython
 from cluster.atomic.marking cimport (
-    Sight, VersionName, is_same_version, log_replacement, look_at, note_aliases, put_mark, remove_mark)
+    Sight, VersionName, is_same_version, log_replacement, log_replacements_ahead, look_at, note_aliases,
+    put_mark, remove_mark)
 from cluster.atomic.receipts cimport RECEIPT_MS, RECEIPT_REPLY_BYTES_MAX
 from cluster.atomic.view cimport View
 from cluster.placement.keys cimport PREFIX_BYTES
@@ -31,19 +32,19 @@ from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.row cimport Row
 from cluster.versions.version cimport Version
 from libc.stdint cimport uint8_t, uint64_t
-from resp_kv.commands.call cimport SHORT_REPLY_BYTES
+from resp_kv.routing.across.bounds cimport (
+    JOB_WEIGHT_MAX, limits_of, refusal_of_sizes, use_limits, weight_of_name, weight_of_trial)
 from resp_kv.routing.across.commands cimport keyspace_of, run_commands
 from resp_kv.routing.across.parts cimport (
     ABORT, ABORTED, CHANGED, CHECK, CLOSE, COMMANDS, COMMIT, COMMITTED, DECIDE, DONE, HEADER, HELD, HOLD,
-    HOLD_FIRST, INSPECT, MUST_WAIT, NAMES, NEEDS_KEYS, NO_PART, OVERWRITTEN, READ, REPEATED, REPLIES,
+    HOLD_FIRST, INSPECT, LIMITS, MUST_WAIT, NAMES, NEEDS_KEYS, NO_PART, OVERWRITTEN, READ, REPEATED, REPLIES,
     SUPERSEDED, TIMES, UNKNOWN, VALIDATE, VERSIONS, YIELDS, Part, Share, Verdict, encoded_part, new_part,
     new_share, part_key, take_part)
 
 from cluster.atomic.mark_waits import RESERVED
 from cluster.branches import reached
 from cluster.errors import NeedsDisk, StoreError
-from cluster.quorum.failure import refusal
-from resp_kv.commands.reply_limit import ReplyTooLarge
+from resp_kv.routing.across.commands import DAMAGED
 from resp_kv.routing.execute.watching import CLOCK_ERROR_MS, dot_of, holds, watch
 
 
@@ -72,6 +73,9 @@ cdef class Run:
     cdef object mark_waits
     cdef bint may_wait                     # it holds up no other partition
     cdef dict unchanged                    # the keys that it has released as they were: see `note_aliases`
+    cdef Py_ssize_t weight                 # of the keys that it has looked at
+    cdef Py_ssize_t replies_at             # where those of the present part begin
+    cdef tuple limits                      # under which its commands run; None until that matters
 
     cdef Part answer(self, Part request):
         if self.step == HOLD or self.step == HOLD_FIRST:
@@ -90,6 +94,15 @@ cdef class Run:
 
     cdef int halt(self, str invariant) except -1:
         return self.view.coordinator.env.halt(invariant)
+
+    cdef bint has_room(self, Part part) except -1:
+        plan = self.view.coordinator.roster.plans[part.partition]
+        return self.view.coordinator.logs.full_disks.takes_additions(plan)
+
+    cdef tuple present_limits(self):
+        if self.limits is None:
+            self.limits = limits_of(self.context)
+        return self.limits
 
     # -- the record ---------------------------------------------------------------------------
 
@@ -126,6 +139,9 @@ cdef class Run:
         cdef Part answer = verdict_on(request, DONE)
         cdef Share share, seen
         cdef Sight sight
+        if self.weight + self.context.reply.size > 2 * JOB_WEIGHT_MAX:
+            return verdict_on(request, MUST_WAIT)
+        self.replies_at = self.context.reply.size
         answer.time_ms = self.view.clock.now_ms
         for share in request.shares:
             seen = new_share(share.key, share.db)
@@ -135,9 +151,9 @@ cdef class Run:
             look_at(self.view, share.key, &sight)
             if sight.lane:
                 return self.meet_mark(request, share, sight.lane)
-            if share.watch and not holds(self.context, (share.db, share.key[PREFIX_BYTES:]),
-                                         dot_of(share.watch.split())):
+            if share.watch and not holds(self.context, (share.db, share.key[PREFIX_BYTES:]), watch_of(share)):
                 return verdict_on(request, CHANGED, share)
+            self.add_weight(answer, weight_of_name(share.key) + sight.value_bytes)
             seen.version, seen.deadline_ms = sight.version, sight.deadline_ms
             if self.step == READ and sight.has_expired_field:
                 sight.changes_ms = answer.time_ms + 1
@@ -145,6 +161,18 @@ cdef class Run:
                     not 0 < answer.changes_ms < sight.changes_ms):
                 answer.changes_ms = sight.changes_ms
         return answer
+
+    cdef int add_weight(self, Part answer, Py_ssize_t weight) except -1:
+        """Raise StoreError if the part alone has become too large for a transaction."""
+        answer.weight += weight
+        self.weight += weight
+        if self.weight + self.context.reply.size > JOB_WEIGHT_MAX:
+            failure = refusal_of_sizes(self.context.real.config,
+                                       answer.weight if self.step in (HOLD, HOLD_FIRST) else 0,
+                                       self.context.reply.size - self.replies_at)
+            if failure is not None:
+                raise StoreError(failure)
+        return 0
 
     cdef Part meet_mark(self, Part request, Share share, uint64_t lane):
         """An attempt that holds keys waits only for younger ones, so there is no deadlock (wait-die)."""
@@ -167,9 +195,7 @@ cdef class Run:
                 (<Share>answer.shares[at]).replies = run_commands(self.context, share, False)
             elif share.key:
                 (<Share>answer.shares[at]).replies = self.run_on_trial(share)
-            if self.context.reply.size > SHORT_REPLY_BYTES and self.context.reply.size > (
-                    bytes_max := self.context.real.config.get("max-reply-bytes")):
-                raise StoreError(refusal(ReplyTooLarge(bytes_max).text))
+            self.add_weight(answer, weight_of_trial(self.view, share) if share.has_effects else 0)
         return 0
 
     cdef bytes run_on_trial(self, Share share):
@@ -207,9 +233,11 @@ cdef class Run:
     cdef Part watch_keys(self, Part request):
         cdef Part answer = self.look(request)
         cdef Share share
+        cdef bint has_room = self.has_room(request)
         for share in answer.shares if answer.verdict == DONE else ():
             keyspace_of(self.context, share)
-            self.view.commit_seen(share.key)
+            if has_room:
+                self.view.commit_seen(share.key)
             share.watch = watch(self.context, share.key[PREFIX_BYTES:])
         return answer
 
@@ -268,8 +296,9 @@ cdef class Run:
                     held.commands = share.commands
                 put_mark(keyspace_of(self.context, share), share.key, &sight, self.header.lane)
         answer.state, answer.partitions = HELD, request.partitions
+        answer.only_removes, answer.limits = request.only_removes, self.present_limits()
         return self.store(self.load(request.partition, self.header.lane, False), answer,
-                          NAMES | COMMANDS | VERSIONS, True)
+                          NAMES | COMMANDS | VERSIONS | LIMITS, True)
 
     cdef bint has_all_marks(self, Part part) except -1:
         cdef Share share
@@ -297,6 +326,12 @@ cdef class Run:
         if not self.has_locked(before):
             before.verdict = NEEDS_KEYS
             return before
+        if self.may_wait and len(before.shares) > 1 and self.has_room(before) and log_replacements_ahead(
+                self.view, [share.key for share in before.shares if share.key], self.header.lane):
+            return verdict_on(request, MUST_WAIT)
+        if before.limits != self.present_limits():
+            self.limits = before.limits
+            use_limits(self.context, self.limits)
         cdef Part part = new_part(request.partition, [])
         cdef bint commits = self.step == COMMIT or (self.step == DECIDE and self.has_all_marks(before))
         cdef Py_ssize_t reply_bytes = self.context.reply.size
@@ -396,7 +431,17 @@ cdef class Run:
             if sight.lane == self.header.lane and share.key not in held:
                 reached("a mark has no held part")
                 remove_mark(keyspace_of(self.context, share), share.key, &sight, 0)
+                look_at(self.view, share.key, &sight)
+                # A full disk takes an entry with an alias.
+                note_aliases(self.view, {share.key: (as_tuple(sight.version), as_tuple(sight.version))})
         return part
+
+
+cdef object watch_of(Share share):
+    try:
+        return dot_of(share.watch.split())
+    except (ValueError, IndexError):
+        raise StoreError(DAMAGED) from None
 
 
 cdef bint may_follow(Part before, Part after) except -1:

@@ -5,9 +5,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from cluster.quorum.failure import NOTHING_DONE, Failure, refusal
-from resp_kv.commands.reply_limit import ReplyTooLarge
 from resp_kv.resp.encoding import encoded_reply
 from resp_kv.resp.values import NULL_ARRAY
+from resp_kv.routing.across.bounds import refusal_of_sizes
 from resp_kv.routing.across.division import Divided, Joined
 from resp_kv.routing.across.parts import Header, Part, Step, Verdict
 from resp_kv.routing.across.rounds import Round
@@ -69,9 +69,8 @@ class Group:
 
     def refusal_of_replies(self) -> Failure | None:
         """Return why the replies that the partitions have given must not stand, or None."""
-        bytes_max = self.router.node.config.get("max-reply-bytes")
-        if self.joined.reply_bytes > bytes_max:
-            return refusal(ReplyTooLarge(bytes_max).text)
+        if failure := refusal_of_sizes(self.router.node.config, self.joined.weight, self.joined.reply_bytes):
+            return failure
         if self.transactions[0].divided.may_fail_in_part:
             self.joined.replies()
         if self.joined.partial_error is not None:

@@ -443,6 +443,9 @@ cdef class RoutedJob(Task):
     def named_keys(self):
         return self.job.named_keys(self.node) + self.job.own_receipts(self.coordinator.roster)
 
+    def ends_transaction(self):
+        return self.job.ends_transaction()
+
     def may_pass_marks(self, bytes key):
         """A read below a majority of all replicas may be outdated anyway, and must not depend on others."""
         cdef Roster roster = self.coordinator.roster

@@ -127,6 +127,7 @@ class ClusterShell(Events):
         self.server.reclaimer.count_writes = lambda: self.coordinator.replica.stored
         self.server.estimator.replicas = Replicas(self.cluster_node, self.ticker.end_rest)
         self.cluster_node.logs.full_disks.describe_dead_data = self.server.estimator.summary
+        self.server.space.held_weight = self.cluster_node.logs.full_disks.held_weight
         if self.cluster_node.document is not None:
             self.on_document(self.cluster_node.document)
         self.follow_config()

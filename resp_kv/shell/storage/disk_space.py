@@ -5,6 +5,7 @@ The reserve (engine/files/disk_reserve.pyx) always holds what it takes to get fr
     allowance      for the log of the deletes, and for their tombstones until these have done their work
     flush          of what is in memory now
     rewrite        of the largest table, while the old one is still there
+    releases       of the keys that transactions across slots hold, with the writes of their commits
 
 The log grows only after the reserve has grown with it. When that fails the disk is *full*: the store refuses
 commands that add data, and the log takes what it needs from the reserve. The memtable is then flushed, and
@@ -42,6 +43,7 @@ DISK_PER_ALLOWANCE = 16        # a small disk has a smaller one
 TABLES_PER_ALLOWANCE = 50      # it grows with the data, so that deletes can leave garbage in every table
 # Shares of the allowance: a replica stores what it has missed, deletes wait for room, deletes are refused.
 CATCH_UP_ABOVE, WAIT_BELOW, REFUSE_BELOW = 0.75, 0.5, 0.25
+COPIES = 2                     # of a write: in the log, and in a table
 WAIT_S_MAX = 10.0              # a node reads no frames of the others while its writes wait
 GARBAGE_SHARE = 0.02           # makes a table worth a rewrite
 LAST_GARBAGE_SHARE = 0.001     # the same when the allowance is nearly used up
@@ -58,6 +60,8 @@ REMEDY = ("Delete keys (DEL, UNLINK, FLUSHDB and FLUSHALL work), remove other fi
 REFUSAL = f"MISCONF writes are refused: {FULL}. {REMEDY}. Reads go on"
 USED_UP = (f"MISCONF writes are refused: {FULL}, and the reserve for deletes is used up. Try again later, "
            "use FLUSHDB or FLUSHALL, remove other files or enlarge the disk. Reads go on")
+HOLDS_TOO_MUCH = (f"MISCONF writes are refused: {FULL}, and the reserve has no room for this transaction "
+                  "across slots. Delete fewer keys at once, or delete them without MULTI. Reads go on")
 
 
 class DiskSpace:
@@ -69,6 +73,7 @@ class DiskSpace:
                  estimate: Callable[[], DeadData]) -> None:
         self.estimate = estimate
         self.on_growth: Callable[[], None] = lambda: None
+        self.held_weight: Callable[[], int] = int      # see cluster/commits/full_disks.py
         self.dead_data = ""                # its summary at the last look, since a refusal must be cheap
         self.quota_bytes = 0               # what was used when a quota last made the disk full
         self.disk, self.reserve, self.store, self.engine = disk, disk.reserve, store, store.engine
@@ -125,7 +130,7 @@ class DiskSpace:
 
     def step_bytes(self) -> int:
         self.measure_tables()
-        return self.flush_bytes() + self.largest_table_bytes
+        return self.flush_bytes() + self.largest_table_bytes + COPIES * self.held_weight()
 
     def wanted_bytes(self) -> int:
         """Return the size of a whole reserve. The log has allocated space ahead, which may yet be flushed."""
@@ -199,10 +204,19 @@ class DiskSpace:
                 raise WriteRefused(f"{USED_UP}. {self.dead_data}")
         self.note_garbage()
 
+    def admit_step(self, weight: int) -> None:
+        """Answer for Store.admit_step. Holding keys and releasing them each write their weight, and must
+        leave room for plain deletes."""
+        if weight:
+            self.reserve.grow_to(self.wanted_bytes())
+            if self.spare_share() - 2 * COPIES * weight / self.allowance_bytes() < WAIT_BELOW:
+                raise DiskFull(HOLDS_TOO_MUCH)
+        self.note_garbage()
+
     def is_used_up(self) -> bool:
         share = self.spare_share()
         if share < 0:
-            share = self.available_bytes() / self.allowance_bytes()
+            share = (self.available_bytes() - COPIES * self.held_weight()) / self.allowance_bytes()
         return share < REFUSE_BELOW
 
     def note_garbage(self) -> None:

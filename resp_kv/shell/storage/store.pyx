@@ -238,6 +238,9 @@ cdef class EngineStore(Store):
         if self.is_full:
             self.space.admit_removal()
 
+    def admit_step(self, weight):
+        self.space.admit_step(weight)
+
     def has_spare_room(self):
         return self.space.has_spare_room()
 

@@ -1,0 +1,90 @@
+"""Full disks hold no new key, and release all that they hold."""
+
+import pytest
+
+from resp_kv.routing.across.parts import Step
+from tests.resp_kv.rig import ReplyError
+from tests.resp_kv.routing.across.between_steps import (
+    AFTER,
+    BEFORE,
+    LATER_STEPS,
+    LOOK,
+    ORDER,
+    REPLY,
+    held_parts,
+    outcome,
+    prepare,
+    stored_bytes,
+)
+from tests.resp_kv.routing.across.five_nodes import begin, five_nodes, multi, stop_before
+
+
+@pytest.fixture
+def cluster():
+    with five_nodes(keeps_reserve=True, can_spare=False) as made:
+        yield made
+
+
+def fill(cluster, nodes=range(5)):
+    for node in nodes:
+        cluster.machines[node].fill_disk(True)
+
+
+def test_a_refused_transaction_takes_nothing_of_the_reserve(cluster):
+    client = prepare(cluster)
+    client.pipeline(*LOOK)
+    client.pipeline(*multi("GET x", "GET y"))
+    fill(cluster)
+    before = stored_bytes(cluster)
+    for commands in ORDER, multi("SET x 1", "SET y 1"), multi("DEL a", "GET b", "SET x 1"):
+        with pytest.raises(ReplyError, match=r"^MISCONF"):
+            client.pipeline(*commands)
+    assert stored_bytes(cluster) == before
+    assert client.pipeline(*LOOK) == BEFORE
+
+
+@pytest.mark.parametrize("ranks", [(0, 1), (1, 2)])
+def test_one_full_partition_leaves_no_key_held(cluster, ranks):
+    client = prepare(cluster)
+    fill(cluster, [cluster.replicas_of("a")[rank] for rank in ranks])
+    for _ in range(2):                     # before the nodes have heard of it, and after
+        with pytest.raises(ReplyError, match="MISCONF"):
+            client.pipeline(*ORDER)
+        assert client.pipeline(*LOOK) == BEFORE
+        cluster.wait_ms(500)
+    assert not held_parts(cluster)
+
+
+@pytest.mark.parametrize("step", LATER_STEPS)
+@pytest.mark.parametrize("ranks", [(0,), (1, 2), (0, 1, 2)])
+def test_disks_fill_between_two_steps(cluster, step, ranks):
+    stop, replies = stop_before(cluster, step, client := prepare(cluster), ORDER)
+    fill(cluster, [cluster.replicas_of("c")[rank] for rank in ranks])
+    cluster.wait_ms(300)
+    assert outcome(cluster, stop, replies) == REPLY
+    assert client.pipeline(*LOOK) == AFTER
+
+
+@pytest.mark.parametrize(("step", "expected"), [(Step.DECIDE, BEFORE), (Step.COMMIT, AFTER)])
+def test_full_nodes_end_the_attempt_of_a_dead_one(cluster, step, expected):
+    stop_before(cluster, step, prepare(cluster), ORDER)
+    fill(cluster)
+    cluster.machines[0].crash(powerless=False)
+    other = cluster.connect(1)
+    assert other.pipeline(*LOOK) == expected
+    assert other.took_ms < 2000
+    cluster.wait_until(lambda: not any(one.node.whole.replica.open_parts for one in cluster.machines[1:]))
+
+
+def test_reads_watches_and_deletes_go_on(cluster):
+    client = prepare(cluster)
+    fill(cluster)
+    client.call("WATCH", "a", "b", "d")
+    assert client.pipeline(*LOOK) == BEFORE
+    client.call("WATCH", "a", "b", "d")
+    assert client.pipeline(*multi("DEL a d", "GET b", "LPOP c")) == [1, b"10", b"0"]
+    refused = begin(cluster.connect(0), multi("SET x 1", "SET y 1"))
+    assert client.pipeline(*multi("UNLINK b", "DEL c")) == [1, 1]
+    cluster.wait_until(lambda: refused)
+    assert "MISCONF" in str(refused[0])
+    assert client.call("EXISTS", *"abcdxy") == 0

@@ -5,7 +5,7 @@ from itertools import cycle, islice
 
 from tests.sim.named import SCENARIOS
 
-BROAD = ("", "tempest", "distant")         # they mix all kinds of fault, so they get half of the seeds
+BROAD = ("", "tempest", "distant", "across")       # they mix all kinds of fault, and get half of the seeds
 SEEDS_A_RUN = 50                           # an interruption loses no more
 
 

@@ -18,7 +18,7 @@ from contextlib import suppress
 from dataclasses import fields, replace
 from math import inf
 
-from tests.sim.across.steps import EarlyRead, Step, passed_us, steps_of
+from tests.sim.across.steps import EarlyRead, Step, passed_us, steps_of, watches_of
 from tests.sim.history import NO, OK
 from tests.sim.transactions.checker import Anomaly
 from tests.sim.whole.checker import check_linearizable
@@ -30,10 +30,11 @@ from tests.sim.whole.world import CLOCK_STEP_US
 def check_history(requests):
     """`requests` are in the order in which they were sent. Raises Anomaly."""
     requests = [one for one in requests if one.result == OK or (one.result != NO and one.writes)]
-    used_watches = {one.watch for one in requests}
+    watches = {one.watch: watches_of(one.watch, one) for one in requests if one.watch}
     plain_writes = [one for one in requests if one.is_plain_write or one.name == "FLUSHDB"]
-    steps = [step for request in requests if not request.is_watch or request in used_watches
-             for step in steps_of(request) if not shows_write_under_way(step, plain_writes)]
+    steps = [step for request in requests
+             for step in (watches.get(request, ()) if request.is_watch else steps_of(request))
+             if not shows_write_under_way(step, plain_writes)]
     expiries = list(expiries_of(steps))
     with suppress(Anomaly):                # few histories need more, and that makes the search longer
         check_linearizable(chained(steps + expiries))

@@ -2,10 +2,10 @@
 
 Clients at all nodes send transactions beside plain commands of the same few keys (workload.py), in bursts, so
 that they meet although a run is short. One order has to explain all replies (checker.py). Most faults wait
-for an entry in flight, or for a step of a transaction (ambushes.py). Seeds take the layouts in turn:
+for an entry in flight, or for a step of a transaction (rounds.py). Seeds take the layouts in turn:
 
     calm       nothing fails, and no command may. The database is flushed, and partitions may move
-    dead       one node dies and stays away. No command through another node may fail or take two seconds
+    dead       one of five near nodes dies. No command through another node may fail or take two seconds
     clean      one node is frozen, cut off or restarted. No command through another node may fail
     three      overlapping faults of nodes, links, clocks and disks, among three replicas
     five       the same with five replicas
@@ -21,6 +21,8 @@ same reason, keys expire only where clocks agree, and nothing is flushed while a
 
 from dataclasses import dataclass, fields
 
+from tests.sim.across.rounds import StepAmbush
+from tests.sim.across.workload import MIXES
 from tests.sim.changes import draw_changes
 from tests.sim.clock import stream
 from tests.sim.distance import JITTERS, PATTERNS, ROUND_TRIPS_MS, WRITE_TIMEOUT_MS
@@ -32,6 +34,8 @@ from tests.sim.transactions.scenario import AMBUSHES
 
 LAYOUTS = ("calm", "dead", "three", "moves", "clean", "wipe", "three", "full", "dead", "five", "distant",
            "calm", "churn")
+STEPS = b"HOLD HOLD HOLD_FIRST CHECK DECIDE DECIDE COMMIT COMMIT ABORT VALIDATE".split()
+TARGETS = ("sender", "halfway", "leader")
 NODES = 5
 FIRST_MS, LOAD_MS = 600, 1400
 DEAD_MS = 2500                  # longer than anybody may wait
@@ -43,33 +47,37 @@ class AcrossOptions(Options):
     layout: str = ""
     families: str = ""                     # the first letters of the keys
     item_counts: tuple = ()                # of commands that add many items
-    plain_share: float = 0.5               # of what clients begin, as opposed to transactions
+    mix: str = "even"                      # of dialogues, see workload.py
+    slowness: float = 1                    # frames take up to so many times as long, each link in its own way
     has_true_clocks: bool = False
-    has_one_slot: bool = True              # for comparison, all keys have the same hash tag
+    has_one_slot: bool = False             # for comparison, all keys have the same hash tag
 
     @property
     def is_stormy(self):
         return self.weather == "storm"
 
     def __str__(self):
-        return f"{Options.__str__(self)}, layout {self.layout}, families {self.families}, {self.ambushes}"
+        return f"{Options.__str__(self)}, layout {self.layout}, {self.mix}, {self.families}, {self.ambushes}"
 
 
-def across(seed, layout=None):
+def across(seed, layout=None, mix=None):
     random, layout = stream(seed, "across"), layout or LAYOUTS[seed % len(LAYOUTS)]
+    mix = mix or stream(seed, "mix").choice(list(MIXES))
     is_calm = layout in ("calm", "dead", "clean") or (layout == "distant" and random.random() < 0.5)
     drawn = draw_options(
         seed, scenario="across", weather="calm" if is_calm else "storm", schedule=[], nodes=NODES,
         replicas=5 if layout == "five" else 3, clients=5, key_count=0, documents=0, sloppy=False,
-        gossip=False, first_ms=FIRST_MS, last_ms=FIRST_MS + LOAD_MS, think_ms=300, idle_tick_ms=(50, 100),
+        gossip=False, first_ms=FIRST_MS, last_ms=FIRST_MS + LOAD_MS, think_ms=300, idle_tick_ms=(50, 200),
         repair_interval_ms=random.choice((1500, 60_000, 60_000)), log_bytes=32 << 10, one_forgets=True,
         seal_chance=random.choice((0, 0, 0.005)), segment_items=random.choice((0, 0, 2, 6)),
-        write_ms=WRITE_TIMEOUT_MS, loss=0, doubles=0, stragglers=0)
+        write_ms=WRITE_TIMEOUT_MS, loss=0, doubles=0, stragglers=0,
+        final="repair" if random.random() < 0.15 else "reads")
     options = AcrossOptions(*[getattr(drawn, field.name) for field in fields(drawn)], layout=layout)
     options.families = random.choice(("s", "sn", "sn", "nk", "snk", "sh", "sl", "ne", "hl", "nz", "sel"))
     options.item_counts = (3, 6) if options.segment_items else (3, 70)
-    options.plain_share = random.choice((0.3, 0.5, 0.7))
-    if random.random() < 0.5:
+    options.mix, options.slowness = mix, random.choice((1, 8 / options.delay_ms))
+    options.expiring, options.annotating = (0.8, 0.35) if mix == "deadlines" else (0.15, 0.15)
+    if random.random() < 0.4 or mix == "deadlines":
         options.has_true_clocks, options.offset_ms, options.drift = True, 0, 0
     else:
         options.extreme_clocks = random.random() < 0.5
@@ -87,7 +95,9 @@ def draw_layout(options, random):
     layout = options.layout
     if layout == "calm":
         options.flushing = random.choice((0, 0.02, 0.05))
-    if layout == "moves" or (layout == "calm" and random.random() < 0.25):
+    if layout == "dead":                   # the two seconds are promised for near nodes
+        options.delay_ms, options.slowness = min(options.delay_ms, 1), 1
+    elif layout == "moves" or (layout == "calm" and random.random() < 0.25):
         options.places, aim = ([random.sample(range(NODES), 3) for _ in range(PARTITIONS)] for _ in range(2))
         options.moves = ((draw_moment(options, random) - 300, aim),)
     elif layout == "churn":
@@ -108,9 +118,12 @@ def draw_moment(options, random):
 
 
 def draw_ambush(options, random, kinds):
-    return Ambush(draw_moment(options, random), random.choice(kinds),
-                  random.choice((0, 0, 1, 2)) * options.delay_ms, random.choice((100, 500, 700, 1200)),
-                  random.choice((b"a", b"X")))
+    at_ms, kind = draw_moment(options, random), random.choice(kinds)
+    delay_ms = random.choice((0, 0, 1, 2, 4)) * options.delay_ms
+    duration_ms = random.choice((100, 500, 900, 1400))
+    if kind in (LONG, "follower") or random.random() < 0.25:
+        return Ambush(at_ms, kind, delay_ms, duration_ms, b"a")
+    return StepAmbush(at_ms, kind, delay_ms, duration_ms, random.choice(STEPS), random.choice(TARGETS))
 
 
 def draw_single_fault(options, random):

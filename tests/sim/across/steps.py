@@ -63,7 +63,18 @@ class Step(Operation):
         if None in watches or (self.is_aborted and (
                 self.is_partly_watched or any(watch.may_abort for watch in watches))):
             return None
-        return [database.run(words) for words in self.commands]
+        replies = []
+        for words in self.commands:
+            if database.passed and not self.has_one_time(database, keys_of(words)):
+                return "only when all its keys are seen at one time"
+            replies.append(database.run(words))
+        return replies
+
+    def has_one_time(self, database, bits):
+        """Return whether none of some keys outlives a deadline that another key of the Step has passed."""
+        now_ms = max([at_ms for key, at_ms in database.passed if BITS[key] & self.reads], default=0)
+        return not any(BITS[key] & bits and 0 < entry.deadline_ms <= now_ms
+                       for key, entry in database.entries.items())
 
     def part_for(self, family):
         if self.form in (Form.COMMAND, Form.TIME):
@@ -90,8 +101,6 @@ def steps_of(request):
                     **fields)
 
     commands, reply, keys = request.commands, request.reply, request.commands[0][1:]
-    if request.is_watch:
-        return [step([("WATCH", key)], reply) for key in keys]
     if request.name == "MGET":
         return [step([words], value) for words, value in by_key(commands, [reply])]
     if request.name == "DEL" and request.result == OK:
@@ -105,6 +114,14 @@ def steps_of(request):
     elif watched and request.result == OK and reply is None:
         commands = []
     return [step(commands, reply, watched=watched, is_across=request.is_across)]
+
+
+def watches_of(watch, transaction):
+    """Return the Steps of the WATCH that guards a transaction. If any instant explains a nil then the first
+    does, and so does the last for any other outcome."""
+    at_us = watch.start_us if transaction.result == OK and transaction.reply is None else watch.end_us
+    return [Step(watch.number, Form.COMMAND, [("WATCH", key)], connection=watch.connection, node=watch.node,
+                 start_us=at_us, end_us=at_us, result=OK, reply=watch.reply) for key in watch.commands[0][1:]]
 
 
 def by_key(commands, replies):

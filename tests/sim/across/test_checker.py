@@ -118,3 +118,9 @@ def test_a_pipeline_keeps_its_order_for_a_key():
     history = (0, 9, BOTH, DONE), (0, 9, "GET s0", None)
     assert has_order(*history)
     assert not has_order(*history, is_pipeline=True)
+
+
+def test_a_transaction_sees_all_its_keys_at_one_time():
+    history = [(0, 1, f"SET {key} 1 PXAT {DEADLINE}", "OK") for key in ("s0", "n0")]
+    for shown in ["1", "1"], [None, None], ["1", None], [None, "1"]:
+        assert has_order(*history, (5, 15, "MULTI GET s0; GET n0", shown)) == (shown[0] == shown[1])

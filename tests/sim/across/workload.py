@@ -31,6 +31,15 @@ FAMILIES = {                               # (reads, of which the first shows al
 OF_ANY_KEY = ("EXISTS K", "TYPE K", "PEXPIRETIME K"), ("PEXPIREAT K D", "PEXPIREAT K D", "PERSIST K")
 OF_ONE_SLOT = "RENAME K L", "COPY K L REPLACE"
 STRINGS, ACCOUNTS = "snk", "nk"
+DIALOGUES = "overwrite", "look", "update", "transfer", "blend", "watch", "inspect", "pipeline"
+MIXES = {                                  # the weights of these; a narrow race needs a run that is about it
+    "even": (3, 3, 2, 2, 2, 2, 1, 1),
+    "transfers": (2, 2, 1, 6, 1, 3, 2, 1),
+    "overwrites": (8, 1, 1, 1, 5, 0, 1, 0),
+    "reads": (2, 6, 1, 3, 1, 0, 3, 0),
+    "watches": (2, 1, 1, 1, 1, 7, 2, 0),
+    "deadlines": (4, 2, 1, 2, 4, 1, 2, 0),
+}
 
 
 class Workload(workload.Workload):
@@ -50,10 +59,8 @@ class Workload(workload.Workload):
         random = self.random
         if random.random() < self.options.flushing:
             return iter([[self.alone(("FLUSHDB",))]])
-        if random.random() < self.options.plain_share:
-            return random.choice((self.overwrite, self.overwrite, self.look, self.look, self.update))()
-        return random.choice((self.transfer, self.transfer, self.mix, self.mix, self.watch, self.watch,
-                              self.inspect, self.pipeline))()
+        weights = MIXES[self.options.mix]
+        return getattr(self, random.choices(DIALOGUES, weights)[0])()
 
     def audit(self):
         """Return requests that read everything, in both ways."""
@@ -64,8 +71,8 @@ class Workload(workload.Workload):
     # -- dialogues without a transaction across slots -------------------------------------------
 
     def overwrite(self):
-        for key in self.some(self.keys, 1):
-            yield [self.alone(self.blind_write(key))]
+        for key in self.some(self.keys):
+            yield [self.alone(self.read_all(key) if self.random.random() < 0.15 else self.blind_write(key))]
 
     def look(self):
         if self.strings and self.random.random() < 0.2:
@@ -93,7 +100,7 @@ class Workload(workload.Workload):
             keys = self.some(self.keys)
             yield [self.transaction([*map(self.write, keys), *map(self.read_all, keys)])]
 
-    def mix(self):
+    def blend(self):
         yield [self.transaction(self.commands_of(self.some(self.keys)))]
 
     def inspect(self):
@@ -112,6 +119,8 @@ class Workload(workload.Workload):
             yield reads
             commands = [("SET", key, str(int(read.reply or 0) + change))
                         for key, read, change in zip(keys, reads, (-amount, amount))]
+        elif self.random.random() < 0.3:
+            commands = [self.read(key) for key in self.some(self.keys)]
         else:
             commands = self.commands_of(self.some(self.keys, 1))
         yield [self.transaction(commands, watch=watch)]
@@ -126,7 +135,7 @@ class Workload(workload.Workload):
     # -- commands -------------------------------------------------------------------------------
 
     def commands_of(self, keys):
-        kinds = (self.write,) * 5 + (self.read, self.read, self.blind_write, self.divisible)
+        kinds = (self.write,) * 5 + (self.read_all,) * 2 + (self.read, self.blind_write, self.divisible)
         return [self.random.choice(kinds)(key) for key in keys + keys[:self.random.randrange(3)]]
 
     def read_all(self, key):
@@ -143,14 +152,14 @@ class Workload(workload.Workload):
         if self.random.random() < (0.25 if key[0] in STRINGS else 0.85):
             return "DEL", key
         template = "SET K N" if key[0] in ACCOUNTS else "SET K V"
-        return self.fill((template,) * 4 + (template + " PXAT D",), key)
+        return self.fill([template + " PXAT D" * (self.random.random() < self.options.expiring)], key)
 
     def divisible(self, key):
         writes = ("MSET K N L N" if key[0] in ACCOUNTS else "MSET K V L V",) * 2 * (key[0] in STRINGS)
         return self.fill(("DEL K L", "EXISTS K L", "MGET K L", *writes), key)
 
     def templates_of(self, key):
-        return OF_ANY_KEY if self.random.random() < 0.15 else FAMILIES[key[0]]
+        return OF_ANY_KEY if self.random.random() < self.options.annotating else FAMILIES[key[0]]
 
     def fill(self, templates, key):
         return self.filled(self.random.choice(templates), key, key[0] + "10"[int(key[1])])

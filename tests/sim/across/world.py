@@ -1,16 +1,19 @@
 """One run of the scenario `across`. After the healing every command ends, and nothing stays held."""
 
+from contextlib import contextmanager
 from dataclasses import replace
+from itertools import combinations
 
+from tests.sim.across.canaries import CANARIES
 from tests.sim.across.checker import check_history
 from tests.sim.across.client import Call, Client
+from tests.sim.across.remains import remains_in
+from tests.sim.across.rounds import Rounds
 from tests.sim.across.workload import Workload
 from tests.sim.call_world import CallWorld
 from tests.sim.clock import EPOCH_MS
-from tests.sim.failover.world import BusyLeaders
 from tests.sim.history import OK
 from tests.sim.transactions.checker import Anomaly
-from tests.sim.whole.canaries import CANARIES
 from tests.sim.whole.world import (
     AUDIT_PAUSE_MS,
     AUDITS_MAX,
@@ -21,6 +24,8 @@ from tests.sim.whole.world import (
 )
 
 WAIT_US_MAX = 2_000_000         # of any command, while one node is dead
+SOON_MS = 30
+RELEASE_LOOK_MS = 1500
 LEAD_DELAYS = 10                # a burst begins so many delays of a frame before a fault or a deadline
 
 
@@ -29,17 +34,22 @@ class AcrossWorld(CallWorld):
 
     def __init__(self, options, keep_trace=False):
         super().__init__(replace(options, canary=""), keep_trace)
-        self.canary, self.leaders = CANARIES[options.canary](self), BusyLeaders(self)
+        self.canary, self.leaders = CANARIES[options.canary](self), Rounds(self)
         self.workload = Workload(self.stream("workload"), options, self.draw_deadline)
         self.calls, self.failed, self.victims = [], [], set()
         self.keys = [self.key_named(0, name, "plain") for name in self.workload.names.values()]
         self.moments_ms = self.draw_moments()
+        for one, other in combinations(range(options.nodes), 2):
+            slowness = options.slowness ** self.random.choice((0, 0, 0.5, 1))
+            self.network.slow[one][other] = self.network.slow[other][one] = slowness
 
     def new_client(self, number):
         return Client(self, number)
 
+    @contextmanager
     def watching(self):
-        return self.canary.running()
+        with self.leaders.watching(), self.canary.running():
+            yield
 
     def draw_moments(self):
         """Return the middle of each burst but the first."""
@@ -60,18 +70,29 @@ class AcrossWorld(CallWorld):
         later = [at_ms for at_ms in self.moments_ms if at_ms > self.loop.now_ms]
         if not (self.options.has_true_clocks and later) or self.random.random() < 0.3:
             return EPOCH_MS + DAY_MS + self.loop.now_ms
-        return EPOCH_MS + later[0]
+        soon_ms = self.loop.now_ms + 1 + self.random.randrange(SOON_MS + int(6 * self.options.distance_ms))
+        return EPOCH_MS + self.random.choice((later[0], soon_ms))
 
     def heal(self):
+        """No client helps the nodes to find what is still held."""
         self.faults.heal()
         self.await_replies()
+        self.await_release(is_repaired=False)
+        if self.options.final == "repair":
+            self.moves.settle()
+            self.agreement.reach()
+            self.await_release(is_repaired=True)
         self.audit()
 
-    def wait_while(self, find):
+    def await_release(self, is_repaired):
+        if left := self.wait_while(lambda: remains_in(self, is_repaired), RELEASE_LOOK_MS):
+            raise Anomaly(f"a healed cluster keeps {', '.join(left)}")
+
+    def wait_while(self, find, look_ms=LOOK_MS):
         """Return what `find()` still finds when the patience has run out."""
         end_ms = self.loop.now_ms + PATIENCE_MS
         while (found := find()) and self.loop.now_ms < end_ms:
-            self.loop.run(self.loop.now_ms + LOOK_MS)
+            self.loop.run(self.loop.now_ms + look_ms)
         return found
 
     def await_replies(self):
@@ -90,7 +111,10 @@ class AcrossWorld(CallWorld):
         raise Anomaly("a healed cluster does not answer", self.failed[-1])
 
     def judge(self):
-        check_history(self.operations)
+        """A transaction that was never proposed must have no effect. That spares the search many guesses."""
+        check_history([one for one in self.operations
+                       if one.result == OK or not one.is_across or one.connection in self.leaders.proposed])
+        self.leaders.check_outcomes()
         if not self.options.is_stormy:
             self.check_unnoticed([one for one in self.operations if one.node not in self.victims])
 

@@ -1,0 +1,43 @@
+"""Transactions across slots pass the checkers in each layout, and random runs are able to find a flaw."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.sim.across.scenario import LAYOUTS, across
+from tests.sim.history import OK
+from tests.sim.run import digest_of, run_many
+from tests.sim.search import passed, shows
+
+
+@pytest.mark.parametrize("layout", [pytest.param(layout, marks=[pytest.mark.slow] * (layout != "dead"))
+                                    for layout in dict.fromkeys(LAYOUTS)])
+def test_a_history_is_strictly_serializable(search, layout):
+    search.reach(lambda seed: across(seed, layout, "transfers"), shows(lambda world: sum(
+        one.is_across and one.result == OK for one in world.operations if one.writes) >= 5))
+
+
+@pytest.mark.slow
+def test_so_is_one_within_a_slot():
+    world = passed(replace(across(0), has_one_slot=True))
+    assert world.operations and not world.leaders.outcomes
+
+
+@pytest.mark.long
+@pytest.mark.timeout(3600)
+def test_many_histories_are():
+    assert not list(run_many(len(LAYOUTS), 200, "across", processes=1))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("canary, layout, mix", [
+    ("no_check", "calm", "overwrites"), ("home_is_not_checked", "calm", "overwrites"),
+    ("one_read_only", "calm", "reads"), ("get_ignores_mark", "calm", "reads"),
+    ("no_alias", "calm", "watches"), ("time_out_releases", "dead", "transfers")])
+def test_random_runs_catch_a_canary(search, canary, layout, mix):
+    search.catch_alone(lambda seed: across(seed, layout, mix), canary, "^no order explains")
+
+
+@pytest.mark.slow
+def test_a_seed_is_a_history():
+    assert digest_of(across(2)) == digest_of(across(2))

@@ -26,6 +26,7 @@ from cluster.versions.fields cimport Input, text_digest
 from cluster.versions.head cimport Head, is_head, is_timed
 from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.lone cimport take_lone
+from cluster.versions.rewriting cimport annotate_only
 from cluster.versions.row cimport LOG_ACTOR, Row
 from cluster.versions.sibling cimport Sibling, Unwrapped, make_sibling
 from cluster.versions.state cimport State, unwrap, winner
@@ -190,10 +191,11 @@ cdef int retime_string(View view, bytes key, uint64_t lane, Expiry expiry) excep
     """Annotate the sibling that has the mark of a lane, or with lane 0 the newest. One that has expired
     becomes a marker, since it must not live again under a mark."""
     cdef Row row
-    cdef Version version
     find(view, key, &row)
+    cdef Version version = version_from(key, &row)
+    if annotate_only(version, expiry, view.stamp(), view.clock.now_ms):
+        return view.write_record(version)
     if not row.actor & 1 and row.annotation <= view.clock.last:
-        version = version_from(key, &row)
         version.expiry, version.annotation = expiry, view.stamp()
         return view.write_record(version)
     cdef State state = view.state(key), retimed = State.__new__(State)

@@ -61,6 +61,7 @@ from cluster.versions.head cimport is_head
 from cluster.versions.joining cimport without_late, without_replaced, without_ripe
 from cluster.versions.marker cimport lacks_live_value
 from cluster.versions.purging cimport credible, is_below, is_outlived
+from cluster.versions.rewriting cimport later_annotation
 from cluster.versions.sibling cimport Sibling, annotated_later
 from cluster.versions.state cimport (
     State, is_annotated_since, is_built_on, merge, prune, state_of, state_of_head, supersedes, to_record,
@@ -377,6 +378,10 @@ cdef class Replica(ChangedKeys):
                 there, row, line_hlc):
             return self.replace(key, key_bytes, there, row)
         if supersedes(there, row, self.clock_entries_max):
+            return self.replace(key, key_bytes, there, row)
+        cdef uint64_t annotation = 0 if there == NULL else later_annotation(there, row)
+        if annotation and self.clock.believes(annotation):
+            self.is_old = self.is_old and annotation < self.settled_hlc
             return self.replace(key, key_bytes, there, row)
         incoming = state_of(row)
         self.check_annotations(incoming)

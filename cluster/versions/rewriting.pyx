@@ -6,8 +6,9 @@ False for any other record, and `state.put` then has to do it. Both give the sam
 """
 
 from cluster.versions.count cimport count_after
-from cluster.versions.expiry cimport deadline_or_never, expiry_from, has_passed
-from cluster.versions.fields cimport Dot, Input, put_dot, take_byte, take_count, take_dot, take_number
+from cluster.versions.expiry cimport Expiry, deadline_or_never, expiry_from, has_passed, same_expiry
+from cluster.versions.fields cimport (
+    Dot, Input, put_dot, same_text, take_byte, take_count, take_dot, take_number)
 from cluster.versions.lone cimport LONE, take_lone
 from cluster.versions.marker cimport is_delete
 from cluster.versions.sibling cimport (
@@ -59,6 +60,35 @@ cdef bint retime(Version version, uint64_t deadline_ms) except -1:
     encode(version, make_sibling(own.hlc, own.actor, own.value[:own.value_bytes], False,
                                  expiry_from(deadline_ms), 0, text_of(count)), rest)
     return True
+
+
+cdef bint annotate_only(Version version, Expiry expiry, uint64_t annotation, uint64_t now_ms) except -1:
+    """Do what `state.annotate` does to the only sibling of a causal record, if that lives."""
+    cdef Row row
+    cdef Unwrapped old
+    cdef Input count, rest
+    version.lend(&row)
+    if not take_only(&row, &old, &count, &rest) or old.annotation >= annotation or old.tombstone or (
+            has_passed(old.expiry, now_ms)):
+        return False
+    encode(version, make_sibling(old.hlc, old.actor, old.value[:old.value_bytes], False, expiry, annotation,
+                                 text_of(count)), rest)
+    version.annotation = 0
+    return True
+
+
+cdef uint64_t later_annotation(const Row* there, const Row* row) except? 0:
+    """Return the annotation of a record if the merge with `there` is that record, because both have the same
+    one sibling and the same context. Otherwise return 0."""
+    cdef Unwrapped old, new
+    cdef Input count, old_rest, new_rest
+    if there.hlc != row.hlc or there.actor != row.actor or row.tombstone or not (
+            take_only(there, &old, &count, &old_rest) and take_only(row, &new, &count, &new_rest)):
+        return 0
+    if new.annotation > old.annotation and same_text(old_rest, new_rest) and not new.tombstone and (
+            same_expiry(new.expiry, row.expiry)):
+        return new.annotation
+    return 0
 
 
 cdef bint take_only(const Row* row, Unwrapped* sibling, Input* count, Input* rest) except -1:

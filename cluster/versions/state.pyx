@@ -55,7 +55,7 @@ from cluster.versions.fields cimport (
     Dot, Input, below, fold, number_bytes, put_number, same, same_text, take_byte, take_count, take_dot)
 from cluster.versions.lone cimport take_lone
 from cluster.versions.marker cimport is_delete, is_marker
-from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR
+from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, is_held
 from cluster.versions.sibling cimport (
     SIBLING_BYTES_MIN, added_up, as_kept, dot_of, later, make_sibling, put_sibling, sibling_bytes,
     sibling_of, take_sibling)
@@ -512,13 +512,15 @@ cdef bint supersedes(const Row* there, const Row* row, Py_ssize_t entries_max) e
     cdef Dot horizon
     try:
         if not take_lone(row, &new, &count, &seen) or new.annotation or (
-                not same_expiry(new.expiry, row.expiry) or new.tombstone or row.tombstone):
+                not same_expiry(new.expiry, row.expiry) or row.tombstone
+                or (new.tombstone and not is_held(row))):
             return False
         if there == NULL and is_nothing(seen):
             return True
         if there == NULL or not there.actor & 1:
             return take_only_horizon(seen, &horizon) and horizon.hlc < row.hlc and (
-                there == NULL or (same(horizon, Dot(there.hlc, there.actor)) and not there.annotation))
+                there == NULL or (same(horizon, Dot(there.hlc, there.actor))
+                                  and (not there.annotation or is_held(there))))
         if there.actor != row.actor or there.hlc >= row.hlc or not take_lone(
                 there, &old, &count, &seen_before):
             return False

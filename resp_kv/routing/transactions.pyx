@@ -31,6 +31,9 @@ from resp_kv.routing.pipeline.failures import count_in_transaction
 from resp_kv.routing.pipeline.reply_queue import LOCAL, STARTED, WAIT
 from resp_kv.routing.split_transaction import SplitTransaction
 
+cdef enum:
+    STEPS = 3          # for which each key of a transaction across slots needs its leader (affinity.py)
+
 
 cdef object start_transaction(router, client):
     """Start an EXEC, and return what its connection has to do: see Router.start."""
@@ -91,8 +94,8 @@ cdef object start_across(router, client, Job job, list named, int db):
     client.select(db)
     resolve = partial(count_outcome, job, (<object>pending).resolve)
     divided = Divided(job, named)
-    pipeline.coordinator.roster.commands += len(divided.keys)      # each needs a leader: see affinity.py
-    pipeline.coordinator.roster.logged_commands += len(divided.keys)
+    pipeline.coordinator.roster.commands += STEPS * len(divided.keys)
+    pipeline.coordinator.roster.logged_commands += STEPS * len(divided.keys)
     router.across.submit(job, divided, resolve if db == job.db else partial(undo_select, job, resolve))
     return STARTED
 

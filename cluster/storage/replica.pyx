@@ -56,7 +56,7 @@ from cluster.placement.keys cimport DATABASE_AT, ITEM_BIT, is_item_database, is_
 from cluster.versions.expiry cimport has_expiry, has_passed, same_expiry
 from cluster.versions.fields cimport Dot, Input, below
 from cluster.versions.parcels cimport unpack
-from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, newest_in
+from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, is_held, newest_in
 from cluster.versions.head cimport is_head
 from cluster.versions.joining cimport without_late, without_replaced, without_ripe
 from cluster.versions.marker cimport lacks_live_value
@@ -426,7 +426,8 @@ cdef class Replica(ChangedKeys):
                                      else without_replaced(present.head, incoming.head, line_hlc))
         merged = merge(believed, incoming)
         self.merges += 1
-        if line_hlc and (<State>merged).head is not None:
+        # A deadline that replaces a mark may lie below the line, and has still to be announced.
+        if line_hlc and (<State>merged).head is not None and (there == NULL or not is_held(there)):
             left = without_ripe((<State>merged).head, line_hlc)
             merged = merged if left is None else state_of_head(left)
         if merged == present:

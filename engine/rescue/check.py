@@ -298,27 +298,28 @@ def count(found, entry, knows_markers):
     found.greatest_hlc, found.greatest_actor = max(found.greatest_dot, dot)
 
 
-def dump_file(path, disk=None):
+def dump_file(path, disk=None, deadline_text="deadline {}".format):
     """Yields the content of a table, log segment or manifest as lines of text.
 
-    The kind of file is told by its name. DamagedFile where it cannot be read on."""
+    The kind of file is told by its name. `deadline_text` words an entry's deadline. DamagedFile where it
+    cannot be read on."""
     disk = disk or Disk()
     name = os.path.basename(path)
     if name == "CURRENT":
         yield disk.read_file(path).decode("ascii", "backslashreplace").rstrip("\n")
     elif name.endswith(".sst"):
-        yield from dump_table(TableReader(path, disk))
+        yield from dump_table(TableReader(path, disk), deadline_text)
     elif name.startswith("MANIFEST-"):
         for number, edit in enumerate(read_edits(disk.read_file(path), path), 1):
             fields = " ".join(f"{field}={value}" for field, value in edit.items())
             yield f"edit {number} {fields}"
     elif ".log" in name:
-        yield from dump_segment(disk.open(path))
+        yield from dump_segment(disk.open(path), deadline_text)
     else:
         raise EngineError(f"{path} is named like no file of a data directory")
 
 
-def dump_table(table):
+def dump_table(table, deadline_text):
     for name in (*NUMBERS, "least_key", "greatest_key", "file_bytes"):
         yield f"property {name} {text(getattr(table.properties, name))}"
     if table.dictionary:
@@ -329,10 +330,10 @@ def dump_table(table):
         for _, offset, length in table.blocks(meta_offset, meta_length):
             yield f"block at {offset} ({length} bytes)"
             for entry in table.entries(offset, length):
-                yield "  " + entry_text(*entry)
+                yield "  " + entry_text(deadline_text, *entry)
 
 
-def dump_segment(file):
+def dump_segment(file, deadline_text):
     reader, decoder = LogReader(file), Decoder(file.read)
     if not reader.empty:
         yield f"segment {reader.number} starts at position {reader.start_position}"
@@ -341,16 +342,16 @@ def dump_segment(file):
         try:
             for *entry, offset, byte in decoder.records(frame):
                 mask = f" offset {offset} byte {byte}" if offset >= 0 else ""
-                yield "  " + entry_text(*entry) + mask
+                yield "  " + entry_text(deadline_text, *entry) + mask
         except ValueError as error:
             raise DamagedFile(reader.path, frame.offset, str(error)) from None
     yield f"end at {reader.end}: {reader.problem or 'clean'}"
 
 
-def entry_text(key, kind, value, hlc, actor, deadline_ms, annotation):
+def entry_text(deadline_text, key, kind, value, hlc, actor, deadline_ms, annotation):
     parts = [KINDS.get(kind, str(kind)), text(key), f"dot {hlc}/{actor}"]
     if deadline_ms:
-        parts.append(f"deadline {deadline_ms}")
+        parts.append(deadline_text(deadline_ms))
     if annotation:
         parts.append(f"annotation {annotation}")
     if is_marker(kind, value, deadline_ms):

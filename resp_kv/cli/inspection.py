@@ -3,6 +3,7 @@
 import os
 import sys
 
+from cluster.versions.version import Version
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.files.data_folders import check_readable
 from resp_kv.cli.files.staging import staged
@@ -60,12 +61,17 @@ def dump(file, as_json=False):
         raise Failure(f"{file} is not a file")
     engine_check, errors = _engine()
     try:
-        for line in engine_check.dump_file(str(file)):
+        for line in engine_check.dump_file(str(file), deadline_text=_expiry_text):
             tell(as_json, {"line": line}, escape(line))
     except BrokenPipeError:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # `| head` had enough
     except (errors.EngineError, OSError, ValueError) as error:
         raise Failure(error) from None
+
+
+def _expiry_text(word):
+    lane = Version(b"", 0, 0, word).lane
+    return f"mark of lane {lane}" if lane else f"deadline {word}"
 
 
 def _print_damages(damages, otherwise):

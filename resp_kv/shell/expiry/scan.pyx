@@ -7,6 +7,7 @@ newer version in another table is then not seen: the tracker checks each key aga
 import re
 
 from cluster.storage.replica cimport slot_of
+from cluster.versions.expiry cimport deadline_or_never, expiry_from
 from engine.coding.murmur cimport key_hash
 from engine.entries.entry cimport Entry
 from engine.entries.marker cimport is_tombstone
@@ -62,7 +63,8 @@ cdef class DeadlineScan:
         cdef uint8_t[2] start = [first_slot >> 8, first_slot & 255]
         self.cursor.seek(<const char*>start, 2)
         while self.cursor.valid and not self.aborted and slot_of(e.key) < end_slot:
-            if e.deadline_ms and not is_tombstone(e) and is_user_key(e.key, e.key_bytes):
+            if deadline_or_never(expiry_from(e.deadline_ms)) and not is_tombstone(e) and (
+                    is_user_key(e.key, e.key_bytes)):
                 hash = key_hash(e.key, e.key_bytes)
                 rank = rank_of(e.deadline_ms, hash)
                 if rank > self.found.limit:

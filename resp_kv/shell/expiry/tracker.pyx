@@ -11,6 +11,9 @@ full. A timer may be stale, so the key's record is checked when it is due.
 
 Keys that expired before the process started are not reported.
 
+A key has no timer while a transaction holds it (cluster/versions/expiry.pxd). If its deadline passes
+meanwhile, it is reported when it gets that back.
+
 On a cluster a node counts only the keys of the slots that it is master of. So it tracks no others until
 somebody listens for expired keys, and `note` skips their writes. When slots are added, a scan fetches their
 keys.
@@ -18,9 +21,12 @@ keys.
 
 from cluster.placement.keys cimport SLOTS
 from cluster.storage.replica cimport slot_of
+from cluster.versions.expiry cimport Expiry, deadline_or_never, expiry_from, is_mark
 from cluster.versions.head cimport HEAD_VERSION
 from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.row cimport LOG_ACTOR
+from cluster.versions.sibling cimport Unwrapped
+from cluster.versions.state cimport read_winner
 from cluster.versions.summary cimport SUMMARIZED
 from engine.coding.murmur cimport key_hash
 from engine.entries.entry cimport ABSENT, FOUND, NEEDS_DISK
@@ -128,50 +134,48 @@ cdef class ExpiryTracker:
         """Call this before the entry is stored."""
         cdef uint64_t hash
         cdef Timer* timer = NULL
-        cdef Entry old
-        cdef int answer
-        if self.queue is None or not (e.deadline_ms or self.queue.count) or (
+        if self.queue is None or not (deadline_in(e) or self.queue.count) or (
                 not is_user_key(e.key, e.key_bytes)):
             return 0
         if not self.tracked[slot_of(e.key)]:
             return 0
-        if not self.queue.count and e.deadline_ms > self.queue.limit >> HASH_BITS:
-            self.later_ms = min(self.later_ms, e.deadline_ms)
+        if not self.queue.count and deadline_in(e) > self.queue.limit >> HASH_BITS:
+            self.later_ms = min(self.later_ms, deadline_in(e))
             return 0
         hash = key_hash(e.key, e.key_bytes)
         timer = self.queue.find(e.key, e.key_bytes, hash)
-        if timer != NULL and timer.deadline_ms == e.deadline_ms and not is_tombstone(e):
+        if timer != NULL and timer.deadline_ms == deadline_in(e) and not is_tombstone(e):
             return 0
-        if timer != NULL and timer.deadline_ms <= self.clock.now_ms and not ran_before(e, timer.deadline_ms):
-            # The last chance to check this timer, and rare enough to wait for the disk.
-            while (answer := self.look_up(e.key, e.key_bytes, &old)) == NEEDS_DISK:
-                self.engine.load_now()
-            if answer == FOUND and timer.deadline_ms <= old.deadline_ms <= self.clock.now_ms:
-                timer.deadline_ms = old.deadline_ms
-                self.report(timer)
+        if timer != NULL and is_mark(expiry_from(e.deadline_ms)):
+            if is_placeholder(e):          # the leader has found the key dead, though this clock may lag
+                report_replaced(self, timer, e, e.hlc >> LOGICAL_BITS)
+        elif timer != NULL and not ran_before(e, timer.deadline_ms):
+            report_replaced(self, timer, e, self.clock.now_ms)
         return self.set_timer(timer, e, hash)
 
     cdef int set_timer(self, Timer* timer, const Entry* e, uint64_t hash) except -1:
         """Make the key's timer, or NULL, fit the entry."""
-        cdef bint is_timed = e.deadline_ms and not is_tombstone(e) and self.is_news(e)
-        if is_timed and rank_of(e.deadline_ms, hash) > self.queue.limit:
-            self.later_ms, is_timed = min(self.later_ms, e.deadline_ms), False
-        if timer != NULL and is_timed and e.deadline_ms > timer.deadline_ms:
-            timer.deadline_ms = e.deadline_ms      # it moves when its old rank is due: most move again before
+        cdef bint is_timed = deadline_in(e) and not is_tombstone(e) and self.is_news(e)
+        if is_timed and rank_of(deadline_in(e), hash) > self.queue.limit:
+            self.later_ms, is_timed = min(self.later_ms, deadline_in(e)), False
+        if timer != NULL and is_timed and deadline_in(e) > timer.deadline_ms:
+            timer.deadline_ms = deadline_in(e)     # it moves when its old rank is due: most move again before
             return 0
         if timer != NULL:
             self.queue.remove(timer)
         if is_timed:
-            add(self, e.key, e.key_bytes, hash, e.deadline_ms)
+            add(self, e.key, e.key_bytes, hash, deadline_in(e))
         return 0
 
     cdef bint is_news(self, const Entry* e) except -1:
         """Return whether the entry's deadline is still to be reported. Repair also brings expired records."""
         cdef Entry old
-        if e.deadline_ms > self.clock.now_ms:
+        if deadline_in(e) > self.clock.now_ms:
             return True
-        return e.deadline_ms + LATE_MS > self.clock.now_ms and not (
-            self.look_up(e.key, e.key_bytes, &old) == FOUND and old.deadline_ms == e.deadline_ms)
+        if deadline_in(e) + LATE_MS > self.clock.now_ms:
+            return self.look_up(e.key, e.key_bytes, &old) != FOUND or deadline_in(&old) != deadline_in(e)
+        return (e.annotation >> LOGICAL_BITS) + LATE_MS > self.clock.now_ms and (
+            is_mark(replaced_expiry(self, e)))
 
     cdef int look_up(self, const char* key, unsigned key_bytes, Entry* out) except -1:
         """Return FOUND, NEEDS_DISK, or ABSENT, which includes deleted and damaged records, and a hash
@@ -234,12 +238,12 @@ cdef class ExpiryTracker:
                 self.queue.move(timer, min(self.complete, rank + (<uint64_t>STEP_BACK_MS << HASH_BITS)))
                 self.cold[key_of(timer)[:timer.key_bytes]] = timer.deadline_ms
                 return 0
-            if answer == FOUND and e.deadline_ms == timer.deadline_ms:
+            if answer == FOUND and deadline_in(&e) == timer.deadline_ms:
                 self.report(timer)
-            if answer != FOUND or e.deadline_ms <= timer.deadline_ms:
+            if answer != FOUND or deadline_in(&e) <= timer.deadline_ms:
                 self.queue.remove(timer)
                 return 0
-            timer.deadline_ms = e.deadline_ms      # a stale timer has kept a scan from adding the right one
+            timer.deadline_ms = deadline_in(&e)    # a stale timer has kept a scan from adding the right one
         rank = rank_of(timer.deadline_ms, timer.hash)
         if rank <= self.queue.limit:
             self.queue.move(timer, rank)
@@ -306,6 +310,38 @@ cdef class ExpiryTracker:
         return 0
 
 
+cdef inline uint64_t deadline_in(const Entry* e) noexcept:
+    return deadline_or_never(expiry_from(e.deadline_ms))
+
+
+cdef int report_replaced(ExpiryTracker tracker, Timer* timer, const Entry* e, uint64_t now_ms) except -1:
+    """Report the version that an entry replaces, if it has expired. This is the last chance of its timer."""
+    if timer.deadline_ms > now_ms:
+        return 0
+    cdef uint64_t deadline_ms = deadline_or_never(replaced_expiry(tracker, e))
+    if timer.deadline_ms <= deadline_ms <= now_ms:
+        timer.deadline_ms = deadline_ms
+        tracker.report(timer)
+    return 0
+
+
+cdef Expiry replaced_expiry(ExpiryTracker tracker, const Entry* e) except *:
+    """Return that of the key's stored version. This is rare enough to wait for the disk."""
+    cdef Entry old
+    cdef int answer
+    while (answer := tracker.look_up(e.key, e.key_bytes, &old)) == NEEDS_DISK:
+        tracker.engine.load_now()
+    return expiry_from(old.deadline_ms if answer == FOUND else 0)
+
+
+cdef bint is_placeholder(const Entry* marked) except -1:
+    cdef Unwrapped shown
+    if not marked.actor & 1 or marked.value[0] == HEAD_VERSION:
+        return False
+    read_winner(marked.value, marked.value_bytes, &shown)
+    return shown.tombstone
+
+
 cdef bint ran_before(const Entry* e, uint64_t deadline_ms) noexcept:
     """Return whether the entry is of a command that found its key alive, however late it arrives here."""
     if e.annotation and not e.actor & 1:
@@ -316,7 +352,7 @@ cdef bint ran_before(const Entry* e, uint64_t deadline_ms) noexcept:
 cdef bint ends_with_fields(const Entry* e) except -1:
     if not (e.actor & 1 and e.value_bytes > 1 and e.value[0] == HEAD_VERSION and e.value[1] & SUMMARIZED):
         return False
-    return key_deadline_ms(decode_head(e.hlc, e.actor, e.value[:e.value_bytes])) != e.deadline_ms
+    return key_deadline_ms(decode_head(e.hlc, e.actor, e.value[:e.value_bytes])) != deadline_in(e)
 
 
 cdef int add(ExpiryTracker tracker, const char* key, unsigned key_bytes, uint64_t hash,

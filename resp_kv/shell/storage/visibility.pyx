@@ -2,7 +2,8 @@
 
 A key exists while its newest sibling lives. Its entry lasts while any sibling does, since KV.GET shows them
 all (cluster/versions/state.pyx). So the two differ only for records with several siblings, and for a marker
-whose deadline lies ahead again, because the clock has gone back.
+whose deadline lies ahead again, because the clock has gone back. The placeholder of a missing key that a
+transaction holds is such a marker. A held key that exists counts as one without a deadline.
 """
 
 from cluster.versions.expiry cimport deadline_or_never, expiry_from

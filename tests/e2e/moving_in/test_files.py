@@ -63,6 +63,12 @@ def test_types_that_we_do_not_have_are_named_with_their_keys(load):
         "  1 of the type vectorset, which resp-kv does not have: vectors"]
 
 
+@pytest.mark.parametrize(("deadline_ms", "stored_ms"), [((1 << 63) - 1, (1 << 63) - 1), ((1 << 63) + 7, -2)])
+def test_a_deadline_with_the_bits_of_a_mark_lies_in_the_past(node, load, deadline_ms, stored_ms):
+    load(file_of(b"REDIS0009", b"\xfc" + deadline_ms.to_bytes(8, "little") + KEY))
+    assert node.client().pexpiretime("k") == stored_ms
+
+
 def test_a_released_entry_can_be_claimed_at_once(node, load):
     load(DUMPS / "redis-8.8.rdb")
     assert node.client().xautoclaim("stream", "workers", "new", 10**12, justid=True) == [b"1-1"]

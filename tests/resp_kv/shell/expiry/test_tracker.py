@@ -6,6 +6,9 @@ from dataclasses import replace
 import pytest
 
 from cluster.placement.keys import named_in, slot_of, stored_key
+from cluster.storage.replica import Replica
+from cluster.versions.state import EMPTY, State, put, to_record
+from cluster.versions.version import Version
 from engine.entries.record import PUT, Record
 from tests.resp_kv.rig import Rig
 
@@ -40,6 +43,17 @@ def test_a_key_that_has_come_past_the_store_expires(rig):
     rig.advance(10)
     rig.expire_keys()
     assert rig.node.stats.expired_keys == 1
+
+
+@pytest.mark.parametrize("is_placeholder", [False, True])
+def test_a_mark_tells_a_lagging_replica_whether_its_key_has_expired(rig, is_placeholder):
+    rig.run("SET", "k", 1, "PX", 10)
+    hlc, actor, mark, _, value = to_record(
+        put(State(), EMPTY, rig.clock.now_ms + 20 << 16, 3, b"1", is_placeholder, (1 << 63) + 7))
+    Replica(rig.store, rig.clock).apply_all([Version(stored_key(0, b"k"), hlc, actor, mark, value=value)])
+    rig.advance(HOUR_MS)
+    rig.expire_keys()
+    assert rig.node.stats.expired_keys == is_placeholder
 
 
 def test_during_a_pause_a_key_is_hidden_but_does_not_expire(rig):

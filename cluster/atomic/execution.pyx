@@ -180,6 +180,13 @@ cdef class Execution(Proposer):
                 self.deadline.renew_in_queue(self.coordinator.roster, self.levels.write_timeout_ms)):
             self.task.keep_sender_waiting()
 
+    def note_release(self):
+        """It waits to hold a key that a transaction releases now. Only its age decides its turn."""
+        self.task.waited_ms = 0
+        if self.coordinator.roster.farthest_ms and (
+                self.deadline.renew_in_queue(self.coordinator.roster, self.levels.write_timeout_ms)):
+            self.task.keep_sender_waiting()
+
     def end_if_overdue(self):
         """It has had its keys. Without a log it only waits for requests. Its own end by its Deadline, but a
         read that it shares does not."""

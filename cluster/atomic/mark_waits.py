@@ -4,6 +4,10 @@ They have no locks meanwhile. The step that releases keys wakes their waiters in
 first began to wait. A mark can also go in ways that this node does not notice, such as a plain SET or a
 step at another leader, so waiters look again now and then.
 
+Those that will hold the key themselves come last, and by the age of their transactions. So a step that is sent
+again after a time-out keeps its place. At a distance each release renews their time, as a turn does in any
+long queue (execution.pyx).
+
 A command with several keys may never find them free together, if transactions keep taking single ones. So
 after PASSES_MAX such turns its keys are *reserved*: no later attempt holds them before it has ended.
 """
@@ -23,6 +27,7 @@ RESERVED = 0                           # in place of a lane
 
 @dataclass(slots=True, order=True)
 class Waiter:
+    holder_age_hlc: int
     arrival: int
     execution: Any
     key: bytes
@@ -65,7 +70,8 @@ class MarkWaits:
         return True
 
     def waiter_of(self, execution: Any, key: bytes) -> Waiter:
-        waiter = self.waiters.setdefault(execution, Waiter(next(self.arrivals), execution, key))
+        waiter = self.waiters.setdefault(
+            execution, Waiter(execution.task.holder_age_hlc(), next(self.arrivals), execution, key))
         if waiter.key != key:
             waiter.key = key
             waiter.passes += 1
@@ -94,6 +100,8 @@ class MarkWaits:
             return
         woken = self.take([self.queues.pop(key) for key in keys if key in self.queues])
         for waiter in woken:
+            if waiter.holder_age_hlc:
+                waiter.execution.note_release()
             if waiter.key not in waiter.execution.keys or not locks.wait(waiter.execution):
                 self.env.call_later(0, waiter.execution.resume)
         if any(waiter.passes >= PASSES_MAX for waiter in woken):

@@ -49,6 +49,10 @@ cdef class Task(Sink):
         """Return whether a key is read only once a run has looked at it."""
         return False
 
+    def holder_age_hlc(self):
+        """Return when the transaction arrived for which it would hold its keys, or 0 if it holds none."""
+        return 0
+
     def ends_transaction(self):
         """Return whether it releases the keys of a transaction, which this node's limits must not prevent."""
         return False

@@ -1,7 +1,9 @@
 from typing import Any
 
-KEYS_MAX: int
-BYTES_MAX: int
+from resp_kv.config.budgets import Cap
+
+KEYS: Cap
+BYTES: Cap
 
 def check_keys(router: Any, job: Any, stored: list[bytes]) -> None: ...
 def check_commands(router: Any, job: Any, commands: list[tuple[Any, list[bytes]]],

@@ -12,15 +12,14 @@ from resp_kv.routing.execute.job cimport Job
 from cluster.placement.cluster_version import TRANSACTIONS_ACROSS_SLOTS
 from cluster.quorum.levels import LOCAL_QUORUM, QUORUM, text_of
 from resp_kv.advice import CROSS_SLOT
+from resp_kv.config.budgets import Cap
 from resp_kv.errors import CommandError
 
 OF_TWO_DATABASES = (f"{CROSS_SLOT}: a transaction with keys of a whole database has none of another "
                     "database. Keep its keys in one database, or send a transaction for each")
-KEYS_MAX = 50_000
-BYTES_MAX = 40 << 20               # the largest pair has to pass, and all may become one record
-cdef Py_ssize_t WORD_BYTES = 10    # that each word counts beside its own
-TOO_LARGE = (f"EXECABORT Transaction discarded because one across slots has at most {KEYS_MAX} keys and "
-             f"{BYTES_MAX >> 20} MB of commands; nothing was done")
+KEYS = Cap(50_000, 8192, 10_000)
+BYTES = Cap(40 << 20, 12, 17 << 20)    # a pair of 16 MB has to pass, and all may become one record
+cdef Py_ssize_t WORD_BYTES = 10        # that each word counts beside its own
 
 
 def check_keys(router, Job job, list stored):
@@ -63,8 +62,12 @@ def check_size(Job job, list named):
         size += bytes_in(args)
         if row.route == SCATTER and len(own) > 1:
             size += len(own) * bytes_in(args[:1] + args[1 + row.key_step * len(own):])
-    if size > BYTES_MAX or (len(job.stored) > KEYS_MAX and len(set(job.stored)) > KEYS_MAX):
-        raise CommandError(TOO_LARGE)
+    if size <= BYTES.least and len(job.stored) <= KEYS.least:
+        return
+    keys_max, bytes_max = [cap.under(job.home.node.config.sizing.limit_bytes) for cap in (KEYS, BYTES)]
+    if size > bytes_max or len(set(job.stored)) > keys_max:
+        raise CommandError(f"EXECABORT Transaction discarded because one across slots has at most {keys_max} "
+                           f"keys and {bytes_max >> 20} MB of commands; nothing was done")
 
 
 def levels_of_steps(Job job):

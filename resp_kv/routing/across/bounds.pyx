@@ -20,8 +20,12 @@ from resp_kv.commands.call cimport SHORT_REPLY_BYTES
 from cluster.atomic import write_limit
 from cluster.quorum.failure import refusal
 from resp_kv.commands.reply_limit import ReplyTooLarge
+from resp_kv.config.budgets import Cap
 
 WEIGHT_MAX = ENTRY_BYTES_MAX // 2
+# The client's node has them four times. All may come in one answer, which has at most 256 MB.
+REPLY_BYTES = Cap(128 << 20, 12, 17 << 20)
+TOO_LARGE = "EXECABORT Transaction discarded because one across slots has at most"
 DIRECTIVES = "json-max-steps", "max-expanded-bytes", "max-reply-bytes", "proto-max-bulk-len"
 
 
@@ -43,10 +47,14 @@ cdef Py_ssize_t weight_of_trial(View view, Share share) except -1:
 cpdef object refusal_of_sizes(config, Py_ssize_t weight, Py_ssize_t reply_bytes):
     """Return the Failure for a transaction that has at least this weight and these replies, or None."""
     if weight > JOB_WEIGHT_MAX and weight > (weight_max := min(WEIGHT_MAX, write_limit.BYTES_MAX)):
-        return refusal("EXECABORT Transaction discarded because one across slots has at most "
-                       f"{weight_max >> 20} MB of old and new values")
-    if reply_bytes > SHORT_REPLY_BYTES and reply_bytes > (bytes_max := config.get("max-reply-bytes")):
-        return refusal(ReplyTooLarge(bytes_max).text)
+        return refusal(f"{TOO_LARGE} {weight_max >> 20} MB of old and new values")
+    if reply_bytes <= SHORT_REPLY_BYTES:
+        return None
+    bytes_max = REPLY_BYTES.under(config.sizing.limit_bytes)
+    if config.get("max-reply-bytes") < min(reply_bytes, bytes_max):
+        return refusal(ReplyTooLarge(config.get("max-reply-bytes")).text)
+    if reply_bytes > bytes_max:
+        return refusal(f"{TOO_LARGE} {bytes_max >> 20} MB of replies")
     return None
 
 

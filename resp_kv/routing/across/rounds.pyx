@@ -10,6 +10,7 @@ the transaction will be refused.
 
 cimport cython
 from cluster.atomic.task cimport Levels
+from cluster.bus.deadline cimport Deadline
 from cluster.bus.roster cimport Roster
 from resp_kv.routing.across.bounds cimport JOB_WEIGHT_MAX, refusal_of_sizes
 from resp_kv.routing.across.parts cimport (
@@ -132,12 +133,22 @@ cdef class Round:
             except ValueError:
                 log.exception("a leader has sent a damaged answer to a step of a transaction")
                 error = BROKEN
+        if error is None and self.deadline is not None:
+            self.note_progress(job.deadline)
         if error is not None and len(job.requests) == 1:
             self.failures[(<Part>job.requests[0]).partition] = as_failure(error)
         else:
             for at in range(len(job.requests)):
                 self.take(job.requests[at], None if answers is None else answers[at])
         self.send_more()
+
+    cdef int note_progress(self, Deadline of_job) except -1:
+        """Later jobs need time for their retries, also after a long queue or much work."""
+        cdef Deadline shared = self.deadline
+        shared.last_ms = max(shared.last_ms, of_job.last_ms)
+        if (self.unsent and not self.has_resent) or self.weight > RUNNING_BYTES_MAX:
+            shared.renew_in_queue(self.roster, self.levels.write_timeout_ms)
+        return 0
 
     cdef int take(self, Part request, Part answer) except -1:
         cdef Part again

@@ -62,6 +62,9 @@ cdef class StepJob(Job):
         """To its report, the job is one EXEC."""
         return [(self.client, [(EXEC, [b"exec"])])]
 
+    def holder_age_hlc(self):
+        return self.header.age_hlc if self.step in (HOLD, HOLD_FIRST) else 0
+
     def ends_transaction(self):
         return self.step in (DECIDE, COMMIT, ABORT)
 

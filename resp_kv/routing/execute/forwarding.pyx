@@ -443,6 +443,9 @@ cdef class RoutedJob(Task):
     def named_keys(self):
         return self.job.named_keys(self.node) + self.job.own_receipts(self.coordinator.roster)
 
+    def holder_age_hlc(self):
+        return self.job.holder_age_hlc()
+
     def ends_transaction(self):
         return self.job.ends_transaction()
 

@@ -113,6 +113,10 @@ cdef class Job:
         """Return the stored keys that it will read or overwrite, as far as its commands name them."""
         return [key for key in self.stored if len(key) > PREFIX_BYTES]
 
+    def holder_age_hlc(self):
+        """Answer for Task.holder_age_hlc."""
+        return 0
+
     def ends_transaction(self):
         """Answer for Task.ends_transaction."""
         return False

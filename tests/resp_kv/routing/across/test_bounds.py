@@ -32,13 +32,24 @@ def configure(cluster, directive, value):
 
 
 @pytest.mark.parametrize("commands", [
-    lambda: [["DEL", *range(admission.KEYS_MAX + 1)]],
+    lambda: [["DEL", *range(admission.KEYS.default + 1)]],
     lambda: [["JSON.MGET", *range(1000), "$." + "p" * 60_000]]])
 def test_beyond_the_limit_no_other_node_is_asked(cluster, commands):
     client = cluster.connect(0)
-    with cluster.counting() as traffic, pytest.raises(ReplyError, match=admission.TOO_LARGE):
+    with cluster.counting() as traffic, pytest.raises(ReplyError, match="50000 keys and 40 MB"):
         client.pipeline(*multi("SET a 1", *commands()))
     assert traffic.frame_count(kinds="X") == client.call("EXISTS", "a") == 0
+
+
+def test_the_limits_follow_maxmemory(cluster):
+    configure(cluster, "maxmemory", "256mb")
+    client = cluster.connect(0)
+    client.pipeline(*multi(["SET", "a", LONG], ["SET", "b", LONG]))
+    with pytest.raises(ReplyError, match="32768 keys and 21 MB of commands"):
+        client.pipeline(*multi(["DEL", *range(32_769)]))
+    with pytest.raises(ReplyError, match="21 MB of replies; nothing was done"):
+        client.pipeline(*multi("INCR c", ["MGET", *"ab" * 120]))
+    assert client.pipeline(*multi("INCR c", ["EXISTS", *range(10_000)])) == [1, 0]
 
 
 @pytest.mark.parametrize("tag", ["{together}", "apart"])

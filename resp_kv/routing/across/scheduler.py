@@ -172,11 +172,10 @@ class Scheduler:
         if len(self.contended) > CONTENDED_KEYS_MAX:
             self.contended.clear()
         self.contended.update(dict.fromkeys(group.contended, CONTENDED_USES))
-        for transaction in party.transactions:
-            if transaction.then is not None:
-                self.waiting.append(transaction)
-                if group.contended and self.roster.farthest_ms:    # each turn takes many round trips
-                    self.renew(transaction)
+        unanswered = [transaction for transaction in party.transactions if transaction.then is not None]
+        self.waiting += unanswered
+        if unanswered and self.roster.farthest_ms:         # each turn takes many round trips
+            self.note_progress(party)
         self.depart_soon()
 
     def note_progress(self, party: Party) -> None:

@@ -23,6 +23,17 @@ def test_so_is_one_within_a_slot():
     assert world.operations and not world.leaders.outcomes
 
 
+@pytest.mark.slow
+def test_a_distant_reader_outlasts_its_first_deadline_while_others_commit(search):
+    def options_of(seed):
+        options = across(seed, "distant")
+        return options if options.distance_ms == 150 and not options.is_stormy else None
+
+    search.reach(options_of, shows(lambda world: any(
+        one.is_across and not one.writes and one.end_us - one.start_us > 4000 * world.options.write_ms
+        for one in world.operations)), first=543)
+
+
 @pytest.mark.long
 @pytest.mark.timeout(3600)
 def test_many_histories_are():

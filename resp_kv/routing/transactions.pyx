@@ -32,7 +32,7 @@ from resp_kv.routing.pipeline.reply_queue import LOCAL, STARTED, WAIT
 from resp_kv.routing.split_transaction import SplitTransaction
 
 cdef enum:
-    STEPS = 3          # for which each key of a transaction across slots needs its leader (affinity.py)
+    STEPS = 3              # for which each key of a transaction across slots needs its leader (affinity.py)
     MANY_KEYS = 1000       # from which on a transaction across slots counts among the large commands
     KEY_BYTES = 1024       # with so much for each key
 
@@ -100,8 +100,6 @@ cdef object start_across(router, client, Job job, list named, int db):
     pipeline.coordinator.roster.logged_commands += STEPS * len(divided.keys)
     if len(divided.keys) > MANY_KEYS:
         pipeline.note_large(KEY_BYTES * len(divided.keys))
-    pipeline.coordinator.roster.commands += len(divided.keys)      # each needs a leader: see affinity.py
-    pipeline.coordinator.roster.logged_commands += len(divided.keys)
     router.across.submit(job, divided, resolve if db == job.db else partial(undo_select, job, resolve))
     return STARTED
 

@@ -420,6 +420,7 @@ cdef class Execution(Proposer):
             begin_wait(&self.deadline.waits, self.coordinator.env, FOR_LOCK)
             del self.locks.running[self]
             self.runs = 0
+            self.view.copies = self.view.wanted_copies = None
             self.forget_read()
             self.unlock()
 

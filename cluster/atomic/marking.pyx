@@ -17,10 +17,11 @@ All functions need a View that `passes_marks`, and may raise NeedsDisk.
 
 from cluster.atomic.receipts cimport RECEIPT_MS
 from cluster.commits.logs cimport CommitLogs
-from cluster.placement.keys cimport PREFIX_BYTES
+from cluster.placement.keys cimport PREFIX_BYTES, WHOLE
 from cluster.storage.hidden_keys cimport ALIAS_ORIGIN, hidden_key
 from cluster.storage.replica cimport slot_of
 from cluster.storage.store cimport FOUND, PENDING
+from cluster.versions.context cimport Context, join
 from cluster.versions.expiry cimport Expiry, deadline_or_never, expiry_from, is_mark, lane_in, mark_of
 from cluster.versions.fields cimport Input, text_digest
 from cluster.versions.head cimport Head, is_head, is_timed
@@ -39,6 +40,7 @@ from struct import Struct
 
 from cluster.errors import NeedsDisk
 from cluster.versions.causal import observe_annotations
+from cluster.versions.context import parse_context
 from cluster.versions.head import key_deadline_ms, summary_of
 
 ALIAS = Struct("<6Q")
@@ -233,6 +235,24 @@ cpdef tuple first_name_of(View view, bytes key, tuple version):
         return version
     cdef tuple numbers = ALIAS.unpack(row.value[:row.value_bytes])
     return numbers[:3] if numbers[3:] == version else version
+
+
+def context_past_marks(keyspace, bytes name, bytes text):
+    """Return a client's context for a write of a key, extended to the tombstone that placeholders have left
+    of what it has seen. That is no concurrent delete. It needs no `passes_marks`. Raises BadContext."""
+    if not isinstance(keyspace, KeyspaceView) or keyspace.database >= WHOLE:
+        return text
+    keyspace.check_size(len(name), 0)
+    cdef Context context = parse_context(text)
+    cdef State state = keyspace.state(name)
+    if len(state.siblings) != 1:
+        return text
+    cdef Sibling only = state.siblings[0]
+    if not (only.tombstone and only.actor & LOG_ACTOR) or context.covers(only.hlc, only.actor):
+        return text
+    hlc, actor, _ = first_name_of(keyspace.view, (<KeyspaceView>keyspace).stored(name),
+                                  (only.hlc, only.actor, only.annotation))
+    return bytes(join(context, state.seen)) if not hlc or context.covers(hlc, actor) else text
 
 
 cdef inline bytes alias_key(bytes key):

@@ -8,7 +8,7 @@ either. The open parts of transactions across slots are always noted, so that no
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, WHOLE, is_item_database
 from cluster.storage.hidden_keys cimport held_weight, is_part_key
 from cluster.versions.expiry cimport deadline_or_never, has_expiry
-from cluster.versions.row cimport LOG_ACTOR
+from cluster.versions.row cimport LOG_ACTOR, is_held
 
 EVERYTHING = b""
 UNANNOUNCED = 0, 0
@@ -27,6 +27,8 @@ cdef class ChangedKeys:
     cdef int note_write(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
         if is_part_key(key, key_bytes):
             return note_part(self.open_parts, key[:key_bytes], row)
+        if is_held(row):                   # it changes nothing, and the write that ends it is noted
+            return 0
         if self.heeds[<uint8_t>key[BUCKET_AT]] and key[:key_bytes] in self.heeded:
             self.changed[key[:key_bytes]] = row.hlc, bool(row.tombstone)
         if self.touched is not None and <uint8_t>key[0] < SLOTS >> 8 and (

@@ -4,6 +4,7 @@
     CALLS       how often       a command that scripts have called; FAILED and REJECTED likewise
     ERRORS      how often       the code of an error that scripts have caught
     TIME        position        the nanoseconds that the job's command at this position took
+    KEY_TIME    0               the same in a step across slots: stored key, which of its commands, the time
     SHOWN       position        database, then a command that the script at this position has called
     READ        position        keys that this script has read; a line without keys says that reads are told
     SELECTED    position        physical database, keys: those of the last READ, if SELECT has led to them
@@ -34,7 +35,7 @@ from resp_kv.messages.monitors import SCRIPTS
 
 CALLS, FAILED, REJECTED, ERRORS, TIME, SHOWN, READ = b"c", b"f", b"j", b"e", b"t", b"m", b"r"
 CHANGED, REWRITTEN, FLUSHED, UNDONE, STAMP, FENCE = b"w", b"x", b"a", b"u", b"s", b"b"
-PUBLISHED, SENT, SELECTED = b"p", b"n", b"d"
+PUBLISHED, SENT, SELECTED, KEY_TIME = b"p", b"n", b"d", b"k"
 OF_BUNDLE = frozenset((PUBLISHED, SENT))          # at the end of a report, before its fence
 CHANGES = frozenset((CHANGED, REWRITTEN, FLUSHED))
 BULK_BYTES_MAX = 8 << 20           # of the lines of one report that grow with the length of a script
@@ -87,6 +88,9 @@ class Reports:
             self.observers.job_messages.repeat(lines, partial(self.received, job, lines, then, reply, error))
             return
         senders = senders_served(job, lines) if self.observers.expects_reports else []
+        for line in lines:
+            if line[0] == KEY_TIME and job.group is not None:
+                job.group.times_ns[line[2], int(line[3])] = int(line[4])
         times = {int(line[1]): int(line[2]) for line in lines if line[0] == TIME}
         timed = job.commands_at(times) if times else {}
         if timed:

@@ -126,7 +126,8 @@ class Router:
         route_job(self, job, then)
 
     def run_unlocked(self, Job job, then):
-        """Run a job at this node, without the locks of its keys."""
+        """Run a job at this node, without the locks of its keys. It has to pass the marks of transactions,
+        since only a leader can wait for those."""
         cdef RoutedJob routed = RoutedJob.__new__(RoutedJob)
         routed.prepare(self, job, then)
         routed.run_here([], None)

@@ -19,6 +19,7 @@ from resp_kv.routing.pipeline.pipeline cimport Pipeline
 from resp_kv.commands.connections.transactions import WATCH_REFUSED, end
 from resp_kv.commands.permission import check_again
 from resp_kv.errors import CommandError
+from resp_kv.messages.reports import ABORTED
 from resp_kv.resp.encoding import encoded_reply
 from resp_kv.resp.values import OK
 from resp_kv.routing.across.admission import check_commands, check_keys, check_size
@@ -100,6 +101,8 @@ cdef object start_across(router, client, Job job, list named, int db):
     pipeline.coordinator.roster.logged_commands += STEPS * len(divided.keys)
     if len(divided.keys) > MANY_KEYS:
         pipeline.note_large(KEY_BYTES * len(divided.keys))
+    if job.watched:
+        resolve = partial(show_outcome, client, resolve)
     router.across.submit(job, divided, resolve if db == job.db else partial(undo_select, job, resolve))
     return STARTED
 
@@ -204,6 +207,12 @@ def count_outcome(Job job, then, reply, error):
     if error is None and reply.startswith(b"*") and not reply.startswith(b"*-1"):
         count_queued(job.home, job)
         count_in_transaction(job.home.node, [row for row, _ in job.queued], reply)
+    then(reply, error)
+
+
+def show_outcome(client, then, reply, error):
+    """Show MONITOR a transaction across slots that was postponed, since it watches keys."""
+    client.node.observers.monitors.show_postponed(client, [], reply in ABORTED)
     then(reply, error)
 
 

@@ -105,7 +105,7 @@ def version_of(client, copy):
     newest = winner(copy.state)
     if newest is None:
         return {"answered": "yes", "siblings": 0}
-    is_deleted = newest.tombstone and (copy.state.head is not None or not newest.is_marker)
+    is_deleted = newest.tombstone and (copy.state.head is not None or newest.lane or not newest.is_marker)
     return {"answered": "yes", "siblings": len(copy.state.siblings),
             "dot": dot_words(client, newest.hlc, newest.actor), "time": time_of(newest.hlc),
             "deleted": "yes" if is_deleted else "no"}

@@ -20,6 +20,7 @@ from resp_kv.commands.versions.version_words cimport (
     DELETING, READING, SETTING, VersionWords, parse_list, parse_words)
 from resp_kv.resp.parser cimport Arg
 
+from cluster.atomic.marking import context_past_marks
 from cluster.errors import WrongType
 from cluster.quorum.levels import BadLevel
 from cluster.versions.told import written_context
@@ -69,7 +70,8 @@ cdef object write(keyspace, list args, const VersionWords* words, value, bint to
     check_level(keyspace, <bytes?>args[1], len(args[1]), words.level, True)
     if not words.context_at:
         return keyspace.put_blind(args[1], value, tombstone=tombstone, deadline_ms=deadline_ms)
-    seen, state = keyspace.put_with_context(args[1], value, args[words.context_at], tombstone=tombstone,
+    context = context_past_marks(keyspace, args[1], args[words.context_at])
+    seen, state = keyspace.put_with_context(args[1], value, context, tombstone=tombstone,
                                             deadline_ms=deadline_ms)
     return written_context(seen, state)
 

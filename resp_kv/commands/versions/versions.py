@@ -77,6 +77,8 @@ def versions(client, args):
     if not known:
         raise CommandError(f"NOQUORUM no replica of the key answered: {copies[0].reason}")
     state = reduce(merge, known)
+    if any(sibling.lane for sibling in state.siblings):        # a transaction holds the key, or just did
+        state = client.keyspace.state(args[1])
     return [described(client, state, sibling, copies) for sibling in state.siblings]
 
 

@@ -8,5 +8,6 @@
     rounds      one step, sent to the leaders of many partitions
     step_job    the job of a step at a leader; `steps` says what it does there
     parts       the record that an attempt has in each partition, which is also the form of its messages
+    messages    what its PUBLISH commands send
     resolver    ending the attempts whose node has gone
 """

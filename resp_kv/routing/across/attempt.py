@@ -22,6 +22,7 @@ from typing import Any
 
 from cluster.quorum.failure import Failure
 from cluster.quorum.levels import QUORUM, SERIAL
+from resp_kv.routing.across.messages import Copies
 from resp_kv.routing.across.parts import Header, Part, State, Step, Verdict, new_part
 from resp_kv.routing.across.rounds import Round, scope_of
 from resp_kv.routing.across.transaction import Group, Steps, Transaction, as_doubt
@@ -203,6 +204,8 @@ class Attempt(Group):
     def commit(self, decision: Round) -> Steps:
         self.enter(Phase.COMMITTING)
         yield (commits := self.new_round(Step.COMMIT, self.others))
+        if decision.objections:
+            yield Copies(self.router.node, self.header, [one.job for one in self.transactions])
         failures = {**commits.failures, **self.take_replies(decision), **self.take_replies(commits)}
         self.enter(Phase.IN_DOUBT if failures else Phase.FINISHED)
         unfinished = set(self.transactions if self.home.partition in failures else self.using(failures))

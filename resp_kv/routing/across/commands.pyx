@@ -1,8 +1,12 @@
 """Running the commands of one key of an attempt at its leader, with the bodies that all jobs use."""
 
-from cluster.atomic.marking cimport Sight, keep_deadline, look_at
+from cluster.atomic.marking cimport Sight, VersionName, keep_deadline, look_at, note_aliases
+from libc.stdint cimport uint64_t
+from resp_kv.commands.hot_keys.counter cimport KeyCounter
 from resp_kv.commands.index cimport CommandIndex
-from resp_kv.commands.row cimport KEYLESS, SCRIPT, Command
+from resp_kv.commands.messages.report cimport TIMED_NS_MIN
+from resp_kv.commands.row cimport KEYLESS, SCRIPT, VERSIONED, Command
+from resp_kv.node.traffic cimport monotonic_ns
 from resp_kv.resp.parser cimport COMPLETE, Arg, Parser
 from resp_kv.routing.execute.batch_job cimport run_words
 from resp_kv.routing.execute.command_keys cimport known_row
@@ -10,6 +14,8 @@ from resp_kv.routing.execute.command_keys cimport known_row
 from cluster.errors import StoreError
 from cluster.quorum.failure import refusal
 from resp_kv.commands import load
+from resp_kv.commands.messages import report
+from resp_kv.messages.reports import KEY_TIME
 from resp_kv.errors import CommandError, ProtocolError
 
 DAMAGED = refusal("ERR internal error: a transaction has a command that is not run for another node")
@@ -34,13 +40,22 @@ cdef bytes run_commands(CommandContext context, Share share, bint is_late):
     cdef Py_ssize_t start = context.reply.size
     cdef Command row
     cdef Sight sight
+    cdef Py_ssize_t number = 0
+    cdef uint64_t began_ns
+    cdef bint has_written = False
     try:
         while at < end:
             row = next_command(at, end - at)
             at += parser.used
             if is_late and row.is_write:
                 look_at(keyspace.view, share.key, &sight)
+                if row.route == VERSIONED and not (has_written or sight.is_live):
+                    note_placeholder(keyspace, share, sight.version)
+                has_written = True
+            began_ns = monotonic_ns()
             run_words(context, row, parser.argv, parser.argc)
+            count_time(context, share, row, number, began_ns)
+            number += 1
             if is_late and row.is_write and sight.is_live and sight.is_collection:
                 keep_deadline(keyspace, share.key, sight.deadline_ms)
     except (ProtocolError, CommandError):
@@ -49,6 +64,25 @@ cdef bytes run_commands(CommandContext context, Share share, bint is_late):
         parser.restart()
         parser.release()
     return context.reply.start[start:context.reply.size] if share.commands else b""
+
+
+cdef int note_placeholder(KeyspaceView keyspace, Share share, VersionName last) except -1:
+    """A write with a context needs the alias of a missing key at once: see `context_past_marks`."""
+    cdef VersionName first = share.version
+    return note_aliases(keyspace.view, {
+        share.key: ((first.hlc, first.actor, first.annotation), (last.hlc, last.actor, last.annotation))})
+
+
+cdef int count_time(CommandContext context, Share share, Command row, Py_ssize_t number,
+                    uint64_t began_ns) except -1:
+    """The command whose words the parser has is over. As in any job, its client's node counts a long time."""
+    cdef uint64_t nsec = monotonic_ns() - began_ns
+    if context.traffic.key_counter is not None:
+        (<KeyCounter>context.traffic.key_counter).note_in_job(
+            share.db, row, None, parser.argv, parser.argc, began_ns)
+    if nsec >= TIMED_NS_MIN and report.REPORTS_TIMES:
+        context.report.add(KEY_TIME, [share.key, b"%d" % number, b"%d" % nsec])
+    return 0
 
 
 cdef Command next_command(const char* text, Py_ssize_t size):

@@ -3,6 +3,7 @@ from typing import Any
 from resp_kv.routing.across.parts import Part
 
 class Divided:
+    named: list[list[bytes]]
     keys: dict[bytes, None]
     size: int
     has_effects: bool

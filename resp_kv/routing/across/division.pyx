@@ -43,6 +43,7 @@ cdef class Piece:
 cdef class Divided:
     """The transaction of a Job. `named` has the stored keys of each of its commands."""
 
+    cdef readonly list named
     cdef list pieces
     cdef list forms                        # for each command: None, (row, its pieces), or its ready reply
     cdef list watches                      # (stored key, database, words)
@@ -59,6 +60,7 @@ cdef class Divided:
         cdef list args, own
         cdef Py_ssize_t at
         keyspaces = job.home.node.keyspaces
+        self.named = named
         self.pieces, self.forms, self.keys = [], [], dict.fromkeys(job.stored)
         self.watches = [(stored_key(keyspaces[index].database, key), index, b" ".join(dot_words(seen)))
                         for (index, key), seen in job.watched.items()]
@@ -69,6 +71,9 @@ cdef class Divided:
             else:
                 self.add(out, row, args, own[0] if own else b"", db)
                 self.forms.append(None)
+        if self.has_effects and "m" in job.home.node.observers.events.chosen:
+            for piece in self.pieces:      # the event of a miss is an effect, which waits for the commit
+                (<Piece>piece).has_effects = True
 
     cdef object scatter(self, ReplyBuffer out, client, Command row, list args, list own, int db):
         """Add the pieces of a command that divides by key, and return its form."""

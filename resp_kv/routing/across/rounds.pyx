@@ -10,8 +10,9 @@ the transaction will be refused.
 
 cimport cython
 from cluster.atomic.task cimport Levels
-from cluster.bus.deadline cimport Deadline
+from cluster.bus.deadline cimport Deadline, Waits
 from cluster.bus.roster cimport Roster
+from cluster.bus.waits cimport FOR_LOCK, THIS_NODE, charge, end_wait, swap_ending
 from resp_kv.routing.across.bounds cimport JOB_WEIGHT_MAX, refusal_of_sizes
 from resp_kv.routing.across.parts cimport (
     ABORT, DONE, HOLD, HOLD_FIRST, MUST_WAIT, NEEDS_KEYS, READ, WATCH, Header, Part, Share, Step, new_part)
@@ -38,9 +39,10 @@ cdef enum:
 @cython.final
 cdef class Round:
     """When it has ended, each partition has a Part in `answers` or a Failure in `failures`. `objections` are
-    the answers whose verdict is not DONE. The jobs share a `deadline`, unless that is None."""
+    the answers whose verdict is not DONE. The jobs share a `deadline`, unless that is None. The `group`
+    is that of its transactions, if it has any."""
 
-    cdef object router, deadline, client, then, unsent
+    cdef object router, deadline, group, then, unsent
     cdef Roster roster
     cdef Levels levels
     cdef readonly Step step
@@ -54,10 +56,10 @@ cdef class Round:
     cdef bint is_sending, has_resent
 
     def __init__(self, router, Step step, Header header, list requests, Levels levels, deadline=None,
-                 client=None):
+                 group=None):
         self.router, self.roster = router, router.coordinator.roster
         self.step, self.header, self.requests = step, header, requests
-        self.levels, self.deadline, self.client = levels, deadline, client
+        self.levels, self.deadline, self.group = levels, deadline, group
         self.answers, self.failures, self.objections = {}, {}, []
         self.unsent, self.spared = deque(), []
         if step == ABORT:                  # it must not fail for the replica that has made a HOLD fail
@@ -92,6 +94,8 @@ cdef class Round:
         self.is_sending = False
         if self.then is not None and len(self.answers) + len(self.failures) == len(self.requests):
             then, self.then = self.then, None
+            for transaction in () if self.group is None else self.group.transactions:
+                end_wait(&(<Deadline?>transaction.deadline).waits, self.roster.env)
             then()
 
     cdef bint stop_if_refused(self) except -1:
@@ -115,7 +119,7 @@ cdef class Round:
             size = max(size, RUNNING_BYTES_MAX // BLIND_JOBS_MAX)
         self.jobs += 1
         self.running_bytes += size
-        job.client = self.client
+        job.group = self.group
         if self.deadline is not None:
             job.deadline = self.deadline.for_part(self.roster)
         route_job(self.router, job, partial(self.hear, job, size))
@@ -219,3 +223,20 @@ cdef class Driver:
             raise
         finally:
             self.is_running = False
+
+
+# -- what a transaction has waited for, which the slow log shows (cluster/bus/waits.pyx) --------
+
+def end_queueing(Roster roster, list transactions):
+    """Since their last round, these have waited for other transactions of their node."""
+    for transaction in transactions:
+        charge(&(<Deadline?>transaction.deadline).waits, roster.env, FOR_LOCK, THIS_NODE)
+
+
+def answer_after(Deadline deadline, then, reply, error):
+    """Call `then(reply, error)`, so that the client inherits the waits of all rounds."""
+    cdef Waits* outer = swap_ending(&deadline.waits)
+    try:
+        then(reply, error)
+    finally:
+        swap_ending(outer)

@@ -15,7 +15,7 @@ from resp_kv.routing.across.attempt import Attempt, Phase
 from resp_kv.routing.across.division import Divided
 from resp_kv.routing.across.parts import LANE_BITS, Header
 from resp_kv.routing.across.reading import Reading
-from resp_kv.routing.across.rounds import BROKEN, Driver
+from resp_kv.routing.across.rounds import BROKEN, Driver, end_queueing
 from resp_kv.routing.across.transaction import Group, Steps, Then, Transaction
 
 JOINED_KEYS_MAX = 2000
@@ -87,6 +87,7 @@ class Scheduler:
         self.router.node.traffic.departing.remove(self)
         self.is_due = False
         waiting, self.waiting = sorted(self.waiting, key=age_of), []
+        end_queueing(self.roster, waiting)
         awaited: set[bytes] = set()
         parties: list[Party] = []
         open_parties: dict[object, Party] = {}
@@ -122,6 +123,7 @@ class Scheduler:
         group = self.new_group(party)
         try:
             yield from group.run()
+            group.count_times()
         except BaseException:
             for transaction in party.transactions:
                 if transaction.then is not None:

@@ -8,7 +8,7 @@ cdef class StepJob(Job):
     cdef readonly Step step
     cdef readonly Header header
     cdef readonly list requests            # a Part for each of its partitions
-    cdef object client                     # whose transaction it is, if it is one client's; only at its node
+    cdef readonly object group             # the Group that has sent it, if any; only at its node
 
 
 cdef StepJob make_step_job(Roster roster, Step step, Header header, list requests, Levels levels)

@@ -29,6 +29,7 @@ from cluster.versions.fields import Malformed
 from resp_kv.commands import load
 from resp_kv.resp.encoding import elements_of
 from resp_kv.resp.values import Encoded
+from resp_kv.routing.across.messages import bundled
 
 STEP_REQUEST = b"%"
 EXEC = load()[b"exec"]
@@ -60,7 +61,7 @@ cdef class StepJob(Job):
 
     def senders(self):
         """To its report, the job is one EXEC."""
-        return [(self.client, [(EXEC, [b"exec"])])]
+        return [(None if self.group is None else self.group.client, [(EXEC, [b"exec"])])]
 
     def holder_age_hlc(self):
         return self.header.age_hlc if self.step in (HOLD, HOLD_FIRST) else 0
@@ -72,8 +73,7 @@ cdef class StepJob(Job):
         cdef bint releases = self.step in (DECIDE, COMMIT, ABORT)
         if (<View>view).leader is None or (<View>view).leader.log.is_local:
             raise StoreError(NO_LOG)
-        if not releases:
-            self.wakeups = None
+        self.wakeups = None                # only clients of whole databases wait at a leader
         context.reply, context.may_wait = ReplyBuffer.__new__(ReplyBuffer), False
         context.reply.resp3 = self.resp == 3
         (<View>view).coordinator.prefetch_all(self.stored)
@@ -85,6 +85,8 @@ cdef class StepJob(Job):
         if releases:
             locks = context.real.router.locks
             locks.mark_waits.release(self.stored, locks)
+        if self.messages:
+            self.messages = bundled(context.real, self.header, self.messages, self.report)
         return Encoded(encoded_answers(self.step, answers))
 
     cpdef bytes encoded(self, scripts=None, bint with_texts=False):

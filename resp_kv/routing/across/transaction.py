@@ -1,16 +1,18 @@
 """A client's transaction from its EXEC to its reply, and a group of them that is tried together."""
 
+from collections import Counter
 from collections.abc import Callable, Collection, Generator
 from dataclasses import dataclass
 from typing import Any
 
 from cluster.quorum.failure import NOTHING_DONE, Failure, refusal
+from resp_kv.commands.routes import Route
 from resp_kv.resp.encoding import encoded_reply
 from resp_kv.resp.values import NULL_ARRAY
 from resp_kv.routing.across.bounds import refusal_of_sizes
 from resp_kv.routing.across.division import Divided, Joined
 from resp_kv.routing.across.parts import Header, Part, Step, Verdict
-from resp_kv.routing.across.rounds import Round
+from resp_kv.routing.across.rounds import Round, answer_after
 
 READINGS_MAX = 2                   # after which a transaction that only reads holds its keys
 
@@ -37,7 +39,7 @@ class Transaction:
     def answer(self, reply: bytes | None, error: Failure | None) -> None:
         then, self.then = self.then, None
         assert then is not None, "a transaction is answered twice"
-        then(reply, error)
+        answer_after(self.deadline, then, reply, error)
 
 
 class Group:
@@ -53,14 +55,30 @@ class Group:
         self.joined = Joined(self.roster, [transaction.divided for transaction in transactions])
         self.parts = self.joined.parts
         self.contended: list[bytes] = []
+        self.client = transactions[0].job.home if transactions[0].is_alone else None
+        self.times_ns: dict[tuple[bytes, int], int] = {}       # of slow commands, by key and number there
 
     def run(self) -> Steps:
         raise NotImplementedError
 
     def new_round(self, step: Step, requests: list[Part]) -> Round:
         first = self.transactions[0]
-        return Round(self.router, step, self.header, requests, self.levels, first.deadline,
-                     first.job.home if first.is_alone else None)
+        return Round(self.router, step, self.header, requests, self.levels, first.deadline, self)
+
+    def count_times(self) -> None:
+        """Give the statistics and the slow log the times of the commands that have been answered."""
+        node = self.router.node
+        numbers: Counter[bytes] = Counter()
+        for transaction in self.transactions if self.times_ns else ():
+            job = transaction.job
+            for (row, args), keys in zip(job.commands(), transaction.divided.named, strict=True):
+                nsec = 0
+                for key in keys if row.route == Route.SCATTER else keys[:1]:
+                    nsec += self.times_ns.get((key, numbers[key]), 0)
+                    numbers[key] += 1
+                if nsec and transaction.then is None:
+                    node.note_time_at_leader(row, nsec, args, job.home)
+                    node.note_slow_at_leader(row, nsec // 1000, args, job.home)
 
     def using(self, partitions: Collection[int]) -> list[Transaction]:
         """Return the transactions that have a key in one of these partitions."""

@@ -11,8 +11,8 @@ later pop.
 
 Most commands pop, wait, and pop from the key of the notification. A command with keys in several slots peeks
 first, because it may take from only one of them. So does a notified consumer, because XREADGROUP writes even
-when it finds nothing. A peek sees no items of a large collection, so it leaves that to the
-coordinator.
+when it finds nothing. A peek sees no items of a large collection, and cannot wait for a key that a
+transaction holds, so it leaves those to the coordinator.
 
 Nothing is popped before its client can receive it. An element is put back if the client is gone, or if the
 outcome of the pop is unknown (pending_pops.py); the client then pops again with a new ticket. BLMOVE and
@@ -69,6 +69,7 @@ class BlockedClient:
         self.timeout_ms = 0
         self.notified: Versions = {}     # the notifications that it is acting on
         self.is_new = True               # it is not known yet whether the command has to wait
+        self.found_empty: set[bytes] = set()       # by its pops while it was new
         self.skipped_pop = False         # it has joined its group without trying the keys itself
         self.is_busy = self.is_pop_sent = self.is_gone = False
         self.answer: Any = None          # the reply value or CommandError that it has ended with
@@ -141,7 +142,7 @@ class BlockedClient:
     def peek(self) -> None:
         self.is_busy, router = True, self.blocked.router
         dry_run = DryRun(router.job_of(self.client, self.command, self.args),
-                         self.blocked.waiting.memo(self.client))
+                         self.blocked.waiting.memo(self.client), self.found_empty)
         router.run_unlocked(dry_run, ScatterGather(1, lambda _, error: self.peeked(dry_run, error)).slot(0))
 
     def peeked(self, dry_run: "DryRun", error: Any) -> None:
@@ -150,7 +151,7 @@ class BlockedClient:
             return
         if error is not None:
             self.failed(error, error.is_transient)
-        elif dry_run.is_large and self.command.name in READING:
+        elif dry_run.is_left and self.command.name in READING:
             self.read_at_coordinators(dry_run.memo)
         elif dry_run.reply is BLOCKED:
             self.blocked.waiting.remember(self.client, 0, dry_run.memo)
@@ -241,6 +242,9 @@ class BlockedClient:
             return
         if denial is not None:
             self.finish(denial)
+        elif error is None and self.is_new and len(keys) < len(self.keys) and keys[0] not in self.found_empty:
+            self.found_empty.update(keys)  # another of its keys may have something
+            self.peek()
         elif error is None:
             self.wait({key: hlc for key, hlc in self.notified.items() if key in keys})
         elif isinstance(job, PopJob) and rules_out_receipt(error):
@@ -369,18 +373,20 @@ class DryRun(Job):
 
     context_class, gathers = DryRunContext, True
 
-    def __init__(self, job: Any, memo: Any) -> None:
+    def __init__(self, job: Any, memo: Any, found_empty: set[bytes]) -> None:
         super().__init__(job.row, job.args, job.db, job.resp, job.home, job.levels)
         self.memo = memo
+        self.found_empty = found_empty   # stored keys that count as they are, even if they are held again
         self.reply: Any = None           # the reply value, or BLOCKED
         self.touched: list[bytes] = []   # the stored keys that it would write
-        self.is_large = False            # it was not run, because `touched` are large collections
+        self.is_left = False             # it was not run, because `touched` are large or held
         self.seen: Versions = {}
 
     def run_for(self, context: Any, view: Any) -> Any:
-        self.touched = self.large_keys(context.keyspace, view)
-        self.is_large = bool(self.touched)
-        if not self.is_large:
+        view.passes_marks = True
+        self.touched = self.keys_for_coordinator(context.keyspace, view)
+        self.is_left = bool(self.touched)
+        if not self.is_left:
             context.waits_with = self.memo
             self.reply = self.row.handler(context, self.args)
             self.memo, self.touched = context.memo, list(view.written)
@@ -388,10 +394,18 @@ class DryRun(Job):
         view.begin()
         return OK
 
-    def large_keys(self, keyspace: Any, view: Any) -> list[bytes]:
-        """Return the large collections that the command would open. A pop opens the first key that exists."""
-        keys = source_keys(self.row, self.args)
-        keyspace.need(keys)
-        opened = [stored_key(keyspace.database, key) for key in keys if keyspace.exists(key)]
-        return [key for key in opened[:1 if pops(self.row) else None]
-                if (head := view.state(key).head) is not None and head.spread]
+    def keys_for_coordinator(self, keyspace: Any, view: Any) -> list[bytes]:
+        """Return the large or held keys that the command would open. A pop opens the first that may exist."""
+        names = source_keys(self.row, self.args)
+        keyspace.need(names)
+        found = []
+        for name in names:
+            key, exists = stored_key(keyspace.database, name), keyspace.exists(name)
+            state = view.state(key)
+            is_held = any(sibling.lane for sibling in state.siblings)
+            if exists or (is_held and key not in self.found_empty):
+                if is_held or (state.head is not None and state.head.spread):
+                    found.append(key)
+                if pops(self.row):
+                    break
+        return found

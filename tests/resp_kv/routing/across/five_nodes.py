@@ -3,6 +3,7 @@
 from contextlib import contextmanager
 from unittest.mock import patch
 
+from resp_kv.routing.across.parts import Step
 from resp_kv.routing.across.transaction import Group
 from tests.sim.costs.cluster import simulated
 
@@ -61,3 +62,11 @@ def stopping(step):
     stop, usual = Stop(), Group.new_round
     with patch.object(Group, "new_round", new_round):
         yield stop
+
+
+def abort(cluster, stop):
+    """Have a stopped attempt aborted, as a resolver would, so that its transaction is tried again."""
+    node = cluster.machines[stop.header.origin].node
+    aborting = node.member.open_transactions.resolver.new_round(Step.ABORT, stop.header, stop.requests)
+    node.deliver(aborting.start, lambda: None)
+    cluster.wait_until(lambda: aborting.answers)

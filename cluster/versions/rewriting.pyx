@@ -145,3 +145,17 @@ def rewritten(Version version, Version there, bint adds, uint64_t now_ms):
     if there is not None:
         there.lend(&row)
     return version if rewrite(version, &row if there is not None else NULL, adds, now_ms) else None
+
+
+def annotated(Version there, uint64_t expiry_word, uint64_t annotation, uint64_t now_ms):
+    """`annotate_only` for Python: a new Version, or None."""
+    cdef Version version = there.under(there.key)
+    return version if annotate_only(version, expiry_from(expiry_word), annotation, now_ms) else None
+
+
+def is_only_annotated(Version there, Version version):
+    """`later_annotation` for Python."""
+    cdef Row old, new
+    there.lend(&old)
+    version.lend(&new)
+    return later_annotation(&old, &new) != 0

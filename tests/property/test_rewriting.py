@@ -5,11 +5,12 @@ import random
 import pytest
 
 from cluster.atomic.view import version_of
-from cluster.versions.rewriting import rewritten
+from cluster.versions.rewriting import annotated, is_only_annotated, rewritten
 from cluster.versions.state import State, annotate, blind, count_on, merge, put, winner
 from cluster.versions.version import Version
 
 NOW_MS = 1000
+MARK = 1 << 63 | 7
 
 
 @pytest.mark.parametrize("seed", range(20))
@@ -35,3 +36,21 @@ def test_bytes_and_states_agree(seed):
             assert made is None or made == version_of(b"key", states[-1])
             on_bytes += made is not None
     assert on_bytes > 40
+    check_annotations([state for state in states if state.siblings], rng, hlc + 1)
+
+
+def check_annotations(states, rng, hlc):
+    """The same for an annotation, and for a replica that takes one without a merge."""
+    on_bytes = unmerged = 0
+    for at, state in enumerate(states):
+        word = rng.choice((0, NOW_MS + 1, MARK))
+        after = annotate(state, winner(state).hlc, winner(state).actor, word, hlc)
+        made = annotated(version_of(b"key", state), word, hlc, NOW_MS)
+        assert made is None or made == version_of(b"key", after)
+        on_bytes += made is not None
+        for other in states[max(0, at - 2):at + 3]:
+            for there, new in ((other, after), (after, other)):
+                if is_only_annotated(version_of(b"key", there), version_of(b"key", new)):
+                    assert merge(there, new) == new
+                    unmerged += 1
+    assert min(on_bytes, unmerged) > 40

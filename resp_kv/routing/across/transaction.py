@@ -1,6 +1,7 @@
 """A client's transaction from its EXEC to its reply, and a group of them that is tried together."""
 
 from collections import Counter
+import re
 from collections.abc import Callable, Collection, Generator
 from dataclasses import dataclass
 from typing import Any
@@ -15,6 +16,7 @@ from resp_kv.routing.across.parts import Header, Part, Step, Verdict
 from resp_kv.routing.across.rounds import Round, answer_after
 
 READINGS_MAX = 2                   # after which a transaction that only reads holds its keys
+ABOUT_THE_STEP = re.compile("the outcome (of the write )?is unknown: |; the write may still take effect")
 
 Then = Callable[[bytes | None, Failure | None], object]
 Steps = Generator[Any, None, None]     # see rounds.Driver
@@ -117,7 +119,7 @@ def as_refusal(failure: Failure) -> Failure:
     """Return the error of a step as that of a transaction which has not committed, and never will."""
     if failure.definite:
         return failure
-    return refusal("; ".join(clause for clause in failure.split("; ") if "take effect" not in clause))
+    return refusal(ABOUT_THE_STEP.sub("", failure))
 
 
 def as_doubt(failure: Failure, outcome: str) -> Failure:

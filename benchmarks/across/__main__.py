@@ -22,6 +22,7 @@ from benchmarks.across.measure import (
     contention_in,
     costs_of,
     three_nodes,
+    two_clusters,
 )
 from benchmarks.families.generator import Generator
 from benchmarks.memory.cases import peak_mb
@@ -30,6 +31,7 @@ RATIO_MAX = {3: 4, 100: 8}     # by the number of keys
 GROWTH_MAX = 10
 MAXMEMORY_MB = 256
 HELD_S_MAX = 2
+KILLS_MAX = 3
 MISSED = "MISSED"
 LOADS = [Load(kind, keys, clients) for keys in RATIO_MAX for kind in KINDS for clients in (1, CLIENTS)]
 
@@ -48,8 +50,8 @@ def main() -> None:
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", default="", metavar="REGEX", help="the rows and tables whose names match")
-    parser.add_argument("--rounds", type=int, default=5, help="turns of each database, and kills")
-    parser.add_argument("--short", dest="rounds", action="store_const", const=1, help="one round")
+    parser.add_argument("--rounds", type=int, default=5, help="turns of each database")
+    parser.add_argument("--short", dest="rounds", action="store_const", const=1, help="one round, roughly")
     parser.add_argument("--seconds", type=float, default=0.3, help="of one turn")
     options = parser.parse_args()
     if options.rounds < 1 or options.seconds <= 0:
@@ -73,9 +75,9 @@ def report(only: str, settings: Settings) -> Iterator[str]:
 
 def cost_table(loads: list[Load], settings: Settings) -> Iterator[str]:
     yield heading("transaction", "spread, a second", "whole, a second", "spread, µs", "whole, µs", "ratio")
-    with three_nodes() as nodes:
+    with two_clusters() as clusters:
         for load in loads:
-            spread, whole = costs_of([(load, SPREAD), (load, WHOLE)], nodes, settings)
+            spread, whole = costs_of([(load, SPREAD), (load, WHOLE)], clusters, settings)
             yield (f"| {load.name} | {spread.rate:,.0f} | {whole.rate:,.0f} | {spread.cpu_us:,.0f} | "
                    f"{whole.cpu_us:,.0f} | {judged(spread.cpu_us / whole.cpu_us, RATIO_MAX[load.keys])} |")
 
@@ -83,15 +85,15 @@ def cost_table(loads: list[Load], settings: Settings) -> Iterator[str]:
 def large_table(settings: Settings) -> Iterator[str]:
     yield heading(f"SETs under maxmemory {MAXMEMORY_MB}mb", "whole", "spread")
     loads = [Load("SET", keys, 1) for keys in (1_000, 10_000)]
-    with three_nodes("--maxmemory", f"{MAXMEMORY_MB}mb") as nodes:
+    with two_clusters("--maxmemory", f"{MAXMEMORY_MB}mb") as clusters:
         cases = [(load, database) for database in (WHOLE, SPREAD) for load in loads]
-        cpu_ms = [cost.cpu_us / 1000 for cost in costs_of(cases, nodes, settings)]
-        peak = max(map(peak_mb, nodes))
+        cpu_ms = [cost.cpu_us / 1000 for cost in costs_of(cases, clusters, settings)]
+        peaks = {database: max(map(peak_mb, nodes)) for database, nodes in clusters.items()}
     whole, spread = cpu_ms[:2], cpu_ms[2:]
     for load, whole_ms, spread_ms in zip(loads, whole, spread, strict=True):
         yield f"| CPU for {load.keys:,} keys, ms | {whole_ms:.1f} | {spread_ms:.1f} | |"
     yield f"| ratio | {whole[1] / whole[0]:.2f} | {judged(spread[1] / spread[0], GROWTH_MAX)} |"
-    yield f"| peak memory of a node, MB | | {judged(peak, MAXMEMORY_MB, digits=0)} |"
+    yield f"| peak memory, MB | {peaks[WHOLE]:.0f} | {judged(peaks[SPREAD], MAXMEMORY_MB, digits=0)} |"
 
 
 def shared_table(settings: Settings) -> Iterator[str]:
@@ -105,7 +107,7 @@ def shared_table(settings: Settings) -> Iterator[str]:
 
 def kill_table(settings: Settings) -> Iterator[str]:
     yield heading("longest GET after kill -9 of the clients' node", "other keys, s", "their keys, s")
-    for number in range(settings.rounds):
+    for number in range(min(settings.rounds, KILLS_MAX)):
         waits = waits_after_kill(settings)
         yield f"| kill {number + 1} | {waits.unused_s:.2f} | {judged(waits.held_s, HELD_S_MAX)} |"
 

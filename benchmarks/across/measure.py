@@ -16,7 +16,8 @@ from tests.e2e.two_servers import free_port
 SPREAD, WHOLE = 0, 1
 CLIENTS = 50
 
-Case = tuple[Load, int]        # with its database
+Case = tuple[Load, int]                # with its database
+Clusters = dict[int, list[Server]]     # by database
 
 
 class Settings(NamedTuple):
@@ -43,11 +44,18 @@ def three_nodes(*directives: str) -> Iterator[list[Server]]:
         yield nodes
 
 
-def costs_of(cases: Sequence[Case], nodes: Sequence[Server], settings: Settings) -> list[Cost]:
+@contextmanager
+def two_clusters(*directives: str) -> Iterator[Clusters]:
+    """In one cluster, each database would be charged with the compactions and repairs of the other."""
+    with three_nodes(*directives) as spread, three_nodes(*directives) as whole:
+        yield {SPREAD: spread, WHOLE: whole}
+
+
+def costs_of(cases: Sequence[Case], clusters: Clusters, settings: Settings) -> list[Cost]:
     """Return the medians of the cases, which take turns. Raises RuntimeError for an error reply."""
-    turns = [Turns(case, nodes, settings.generator) for case in cases]
-    counts = {turn: turn.warm_up(settings.seconds / len(nodes)) for turn in turns}
-    settle(nodes, ROW_QUIET_S)
+    turns = [Turns(case, clusters, settings.generator) for case in cases]
+    counts = {turn: turn.warm_up(settings.seconds / NODES) for turn in turns}
+    settle([*clusters[SPREAD], *clusters[WHOLE]], ROW_QUIET_S)
     samples: dict[Turns, list[Cost]] = {turn: [] for turn in turns}
     for number in range(settings.rounds):
         for turn in reversed(turns) if number % 2 else turns:
@@ -58,16 +66,16 @@ def costs_of(cases: Sequence[Case], nodes: Sequence[Server], settings: Settings)
 class Turns:
     """One case. Each node gets as many transactions, since a whole database is cheaper at its leader."""
 
-    def __init__(self, case: Case, nodes: Sequence[Server], generator: Generator) -> None:
+    def __init__(self, case: Case, clusters: Clusters, generator: Generator) -> None:
         self.load, self.database = case
-        self.nodes = nodes
+        self.nodes = clusters[self.database]
         self.generator = generator
         self.sent = 0
 
     def warm_up(self, seconds: float) -> int:
         """Store the keys and have their leaders elected. Return how many transactions take `seconds`."""
         self.send(self.load.setup, self.nodes[0], c=10, n=self.load.groups)
-        self.send(self.load.transaction, self.nodes[0], c=self.load.clients, n=self.load.groups // 10 + 1)
+        self.send(self.load.transaction, self.nodes[0], c=CLIENTS, n=self.load.groups // 10 + 1)
         results = [self.send(self.load.transaction, node, c=self.load.clients, t=seconds)
                    for node in self.nodes]
         return statistics.median_low(result.operations for result in results)

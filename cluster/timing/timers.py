@@ -153,6 +153,8 @@ HELD_KEY = Timer(300, 6)               # before the node of a transaction is ask
 ATTEMPT_ANSWER = Timer(400, 1)         # for its answer, before the transaction is aborted
 PART_TURN = Timer(1000, 8)             # the other replicas leave an open part to its leader
 OPEN_DECISION = Timer(5000, 8)         # in which a lane's next attempts replace most decisions
+DUMP_DRAIN = Timer(1000, 24)           # for all attempts to end, and a dump to take its snapshots
+DUMP_PAUSE = Timer(1000, 1)            # a node begins no attempt after a dump has last asked for that
 UNDO_TURN = Timer(1000, 4)             # a replica leaves an undo to each one before it
 
 # -- messages ---------------------------------------------------------------------------------

@@ -139,6 +139,7 @@ GROUPS = {
         counter("cross_slot_resolved_attempts", "Abandoned attempts that this node has helped to end."),
         gauge("cross_slot_queued_transactions", "Transactions that wait at this node for their turn."),
         gauge("cross_slot_open_parts", "Held parts and recent decisions in this node's partitions."),
+        gauge("cross_slot_unsearched_partitions", "Partitions whose open parts are not counted yet."),
         gauge("cross_slot_waiting_commands", "Commands that wait at this node for a held key."),
     ),
     "Cluster repair and transfers": (

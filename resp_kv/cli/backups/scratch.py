@@ -64,6 +64,8 @@ def running(target, point, folder, port, check=lambda folder: None):
             node.start(end_with_parent)
             afterwards.callback(kill, node)
         wait("starting the backup's nodes", nodes, kind.lacks)
+        if point.tables["cluster"]:
+            wait("finishing transactions", nodes, transactions_left)
         if len(nodes) > 1:
             make_equal(nodes)
         yield url_of(members(nodes)[0])
@@ -86,6 +88,15 @@ def make_equal(nodes):
     for node in members(nodes):
         ask(node, "KV.REPAIR", "ALL")
     wait("merging replicas", nodes, comparisons_left)
+
+
+def transactions_left(node):
+    """SCAN does not show the keys that a committed transaction has yet to create."""
+    info = ask(node, "INFO", "cluster")
+    if info.get("cross_slot_unsearched_partitions", 1):
+        return "has not searched its partitions for transactions"
+    left = info["cross_slot_open_parts"]
+    return f"has {left} parts of transactions to finish" if left else None
 
 
 def moves_left(node):

@@ -42,6 +42,7 @@ ATTEMPT_REQUEST = b"&"
 QUESTION = Struct("<cQQ")
 YES, NO = b":1\r\n", b":0\r\n"
 ANY_KEY = stored_key(0, b"")           # every `X` frame has one
+PATIENCE = {State.HELD.value: timers.HELD_KEY, State.COMMITTED.value: timers.OPEN_DECISION}
 INSPECTIONS_MAX = 64                   # that one tick begins
 
 
@@ -66,10 +67,15 @@ class Resolver:
 
     # -- finding parts ------------------------------------------------------------------------
 
+    def add_found(self, key: bytes, noted: tuple[int, int, int]) -> None:
+        """A search has found a part, which has waited long enough. It may have ended meanwhile."""
+        self.open_parts[key] = max(noted, self.open_parts.get(key, noted))
+        self.seen[key] = noted[0], self.env.monotonic_ms - self.env.timers.anywhere(PATIENCE[noted[1]])
+
     def tick(self) -> None:
+        """Decisions stay open during a pause, since a dump waits until no part changes."""
         now_ms, earlier = self.env.monotonic_ms, self.seen
-        patience_ms = {State.HELD.value: self.env.timers.anywhere(timers.HELD_KEY),
-                       State.COMMITTED.value: self.env.timers.anywhere(timers.OPEN_DECISION)}
+        patience_ms = {state: self.env.timers.anywhere(timer) for state, timer in PATIENCE.items()}
         due: dict[object, bytes] = {}          # one held part of each lane, and all decisions
         self.seen = {}
         for key, (hlc, state, _) in list(self.open_parts.items()):
@@ -81,7 +87,8 @@ class Resolver:
                 name = lane_of(key) if state == State.HELD else key
                 if plan.mine < 0:
                     del self.open_parts[key]
-                elif name not in due and name not in self.awaited and self.has_turn(plan, late_ms):
+                elif name not in due and name not in self.awaited and self.has_turn(plan, late_ms) and (
+                        state == State.HELD or not self.scheduler.is_paused()):
                     seen = hlc, now_ms
                     due[name] = key
             self.seen[key] = seen
@@ -150,7 +157,7 @@ class Resolver:
             self.awaited.remove(header.lane)
         if home is None:
             return
-        self.scheduler.counts["resolved_attempts"] += part.state == State.HELD
+        self.scheduler.counts["resolved_attempts"] += 1
         if not home.partitions:
             held = {partition for partition, _ in self.held_parts(header.lane)}
             yield self.finish(header, home, sorted({part.partition, *held} - {header.home}))

@@ -55,6 +55,8 @@ class Scheduler:
         self.free_lanes: list[tuple[int, int]] = []        # with the number of their last attempt
         self.running: dict[int, Attempt] = {}              # by lane
         self.is_due = False
+        self.pauses: dict[bytes, int] = {}                 # who wants no new attempts -> until when
+        self.unsearched: set[int] = set()                  # partitions whose open parts may be unknown
         self.counts = dict.fromkeys(("transactions", "attempts", "aborted_attempts", "resolved_attempts"), 0)
 
     def submit(self, job: Any, divided: Divided, then: Then) -> None:
@@ -70,11 +72,23 @@ class Scheduler:
         """Return the fields of INFO, which are also the names of metrics."""
         numbers = {**self.counts, "queued_transactions": len(self.waiting),
                    "open_parts": len(self.router.coordinator.replica.open_parts),
+                   "unsearched_partitions": len(self.unsearched),
                    "waiting_commands": self.router.locks.mark_waits.waiting}
         return {f"cross_slot_{name}": number for name, number in numbers.items()}
 
     def is_running(self, lane: int, number: int) -> bool:
         return lane in self.running and self.running[lane].header.number == number
+
+    def pause(self, name: bytes, pause_ms: int) -> None:
+        """Begin no attempt for so long. This replaces an earlier pause of the same name."""
+        self.pauses[name] = self.env.monotonic_ms + pause_ms
+        if not self.is_paused():
+            self.depart_soon()
+
+    def is_paused(self) -> bool:
+        if self.pauses:
+            self.pauses = {name: ms for name, ms in self.pauses.items() if ms > self.env.monotonic_ms}
+        return bool(self.pauses)
 
     def depart_soon(self) -> None:
         """Have the router call `depart` when all clients that are ready have been served."""
@@ -94,6 +108,10 @@ class Scheduler:
         for transaction in waiting:
             if not transaction.deadline.may_begin(self.roster, None):
                 transaction.answer(None, NO_TURN)
+                continue
+            if self.pauses and transaction.holds_keys and self.is_paused():
+                self.renew(transaction)
+                self.waiting.append(transaction)
                 continue
             kind = kind_of(transaction)
             party = open_parties.get(kind)

@@ -158,8 +158,10 @@ class ClusterShell(Events):
         self.driver.flush_now()
         end_s = self.loop.time() + self.environment.timers.anywhere(timers.RETIRE_AT_MOST) / 1000
         await asyncio.sleep(self.environment.timers.anywhere(timers.RETIRE) / 1000)
+        across = self.member.open_transactions.scheduler
+        across.pause(b"retirement", self.environment.timers.anywhere(timers.RETIRE_AT_MOST))
         while self.loop.time() < end_s and (
-                self.cluster_node.locks.running or self.coordinator.requests.under_way):
+                across.running or self.cluster_node.locks.running or self.coordinator.requests.under_way):
             await asyncio.sleep(RETIRE_LOOK_S)
 
     def stop(self):

@@ -17,6 +17,7 @@ from resp_kv.errors import CommandError
 from resp_kv.shell.preflight import CannotStart
 from resp_kv.shell.storage.conversion import Conversion, mark_converted, needs_conversion
 from resp_kv.shell.storage.conversion_check import check_conversion
+from resp_kv.shell.storage.part_check import check_parts
 from resp_kv.shell.storage.relocation import Relocation, new_plan, unfinished_plan
 
 log = logging.getLogger("resp_kv.cluster")
@@ -39,6 +40,8 @@ class Founder:
         if unfinished is not None:
             self.plan = unfinished
         elif founding.was_member:
+            if document is None:
+                check_parts(self.store, founding.settings.partitions)
             self.plan = new_plan(numbers, numbers)
             Conversion(server.engine, [Keyspace(shared, number) for number in numbers], was_member=True,
                        is_alone=document is not None and len(document.present) == 1).run()

@@ -1,17 +1,18 @@
 """Collecting the entries of all databases from their sources (protocol.py) into a spool.
 
-Parts are read one after the other, so a dump never holds one node while it waits for another. If a part
-fails, its database is read again, from the nodes that are the best choice by then.
+Parts are read one after the other. If one fails, its database is read again, from the nodes that are the best
+choice by then.
 """
 
 import asyncio
 import logging
 import secrets
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
 
+from cluster.placement.cluster_version import TRANSACTIONS_ACROSS_SLOTS
 from cluster.placement.databases import is_whole
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import LOCAL_QUORUM, QUORUM
@@ -21,6 +22,7 @@ from resp_kv.routing.scan.all_nodes import ANY_KEY, slot_ranges
 from resp_kv.shell.dumps.dump_file import DumpFile
 from resp_kv.shell.dumps.protocol import DUMP_REQUEST, DumpFailed, Message, Part
 from resp_kv.shell.dumps.source import Source, Then
+from resp_kv.shell.dumps.together import Together
 from resp_kv.shell.dumps.turns import called_back, turn
 
 log = logging.getLogger("resp_kv.dumps")
@@ -74,9 +76,15 @@ class Collector:
         shares: dict[int, list[int]] = {}
         for plan in roster.plans:
             shares.setdefault(self.best_replica(plan), []).append(plan.partition)
-        count = len(roster.plans)
-        for member, partitions in shares.items():
-            await self.read_part(member, Part(QUORUM, database, tuple(slot_ranges(partitions, count))))
+        parts = {member: Part(QUORUM, database, tuple(slot_ranges(partitions, len(roster.plans))))
+                 for member, partitions in shares.items()}
+        if self.server.node.cluster_version >= TRANSACTIONS_ACROSS_SLOTS:
+            await Together(self, parts).read()
+            return
+        for member, part in parts.items():
+            await self.read_part(member, part)
+        if self.server.node.cluster_version >= TRANSACTIONS_ACROSS_SLOTS:
+            raise DumpFailed("the cluster was upgraded meanwhile")
 
     async def read_at_leader(self, database: int, plan: Any) -> None:
         """Begin where commands go, so that the dump moves no leader."""
@@ -102,37 +110,51 @@ class Collector:
 
     async def read_part(self, member: int, part: Part) -> int | None:
         """Add a part to the file and return None, or return the member to ask instead."""
-        id, start = secrets.token_hex(8).encode(), self.file.size
+        id = secrets.token_hex(8).encode()
         try:
-            while await self.ask(member, b"OPEN", id, *part.words()) == Message.BUSY:
-                await asyncio.sleep(BUSY_S)
-            while True:
-                reply = await self.ask(member, b"READ", id)
-                match reply[:1]:
-                    case Message.BEGIN:
-                        await self.file.truncate(start)
-                    case Message.ENTRIES:
-                        await self.file.append(reply[1:])
-                    case Message.END:
-                        self.file.version = max(self.file.version, int(reply[1:]))
-                        return None
-                    case Message.ELSEWHERE:
-                        await self.file.truncate(start)
-                        return int(reply[1:])
-        except DumpFailed:
-            self.failures[member] += 1
-            raise
+            await self.open(member, b"OPEN", id, part)
+            last = await self.receive(member, id)
         finally:
-            if not self.server.stopping.is_set():
-                with turn(self.server.driver):
-                    self.send(member, [b"CLOSE", id], lambda *_: None)
+            self.tell([member], b"CLOSE", id)
+        return int(last[1:]) if last.startswith(Message.ELSEWHERE) else None
+
+    async def open(self, member: int, request: bytes, id: bytes, part: Part) -> None:
+        while await self.ask(member, request, id, *part.words()) == Message.BUSY:
+            await asyncio.sleep(BUSY_S)
+
+    async def receive(self, member: int, id: bytes) -> bytes:
+        """Add the entries that a source sends to the file, and return its last message."""
+        start = self.file.size
+        while True:
+            reply = await self.ask(member, b"READ", id)
+            match reply[:1]:
+                case Message.BEGIN:
+                    await self.file.truncate(start)
+                case Message.ENTRIES:
+                    await self.file.append(reply[1:])
+                case Message.END:
+                    self.file.version = max(self.file.version, int(reply[1:]))
+                    return reply
+                case Message.ELSEWHERE:
+                    await self.file.truncate(start)
+                    return reply
+                case Message.READY | Message.AGAIN:
+                    return reply
 
     async def ask(self, member: int, *words: bytes) -> bytes:
         self.check()
         reply, error = await called_back(self.server.driver, partial(self.send, member, list(words)))
         if error is not None:
+            self.failures[member] += 1
             raise DumpFailed(str(error).removeprefix("ERR "))
         return bytes(reply[reply.index(b"\n") + 1:-2])
+
+    def tell(self, members: Iterable[int], *words: bytes) -> None:
+        """Send a request whose answer does not matter."""
+        if not self.server.stopping.is_set():
+            with turn(self.server.driver):
+                for member in members:
+                    self.send(member, list(words), lambda *_: None)
 
     def send(self, member: int, words: list[bytes], then: Then) -> None:
         body, coordinator = DUMP_REQUEST + encoded_commands([words]), self.coordinator

@@ -7,6 +7,14 @@ partitions of a spread one. Requests are the body of an `X` frame: DUMP_REQUEST,
     READ id                                             the next message, after a short wait at most
     CLOSE id
 
+From cluster version 4 on, the parts of a spread database are read in steps (together.py). READ gives the
+messages of each step.
+
+    JOIN id level database (first slot, last slot)+     as OPEN, but it only catches up
+    PIN id, CHECK id, SEND id
+    KEEP id                                             the part is still wanted
+    PAUSE id milliseconds                               to any node: begin no transaction across slots
+
 The reply is a bulk string: a Message, and the bytes that belong to it. No request is repeated: after any
 error the database is read again from its start.
 """
@@ -28,6 +36,8 @@ class Message(bytes, Enum):
     ENTRIES = b"+"         # the next bytes of RDB entries
     END = b")"             # the part is complete; the RDB version that it needs
     ELSEWHERE = b">"       # the member that leads the database
+    READY = b"."           # a step without entries has ended
+    AGAIN = b"<"           # all parts need new snapshots
 
 
 class DumpFailed(Exception):

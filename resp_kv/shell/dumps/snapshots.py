@@ -84,10 +84,20 @@ class Snapshots:
         physical = self.node.keyspaces[part.database].database
         if is_whole(physical):
             return await self.take_at_leader(Range(part.database, physical, *run_of(physical)), part.level)
-        partitions = partitions_in(part.slots, len(self.coordinator.roster.plans))
-        await self.confirm(partitions)
+        await self.confirm(self.partitions_of(part))
         with turn(self.driver):
             return self.pin([Range(part.database, physical, *slots) for slots in part.slots])
+
+    def partitions_of(self, part: Part) -> list[int]:
+        return list(partitions_in(part.slots, len(self.coordinator.roster.plans)))
+
+    def progress(self, part: Part) -> tuple[int, int] | None:
+        """Return what changes when a step of a transaction across slots reaches these slots here, or None
+        while one may hold their keys."""
+        transactions, partitions = self.server.cluster.member.open_transactions, self.partitions_of(part)
+        if transactions.may_hold_keys(set(partitions)):
+            return None
+        return self.coordinator.env.store.part_writes, sum(transactions.arrivals[one] for one in partitions)
 
     def pin(self, ranges: list[Range]) -> Pinned:
         self.server.estimator.pinned.add(self.server.engine.version)

@@ -7,7 +7,7 @@ that nobody asks for any more is given up.
 import asyncio
 import logging
 import sqlite3
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -31,14 +31,27 @@ PASSES_MAX = 5                             # over a part, with a fetch of missin
 
 
 class OpenPart:
-    """`task` reads it. `last` is the message that follows those in the pipe, or the reason for a failure."""
+    """`task` runs its latest step. `last` is the message that follows those in the pipe, or the reason for a
+    failure. `pinned` is a snapshot that is not being read yet, and `progress` is from before the last PIN."""
 
     task: asyncio.Task[None]
 
-    def __init__(self, id: bytes, pipe: Pipe) -> None:
-        self.id, self.pipe = id, pipe
+    def __init__(self, id: bytes, part: Part, pipe: Pipe) -> None:
+        self.id, self.part, self.pipe = id, part, pipe
         self.last: bytes | DumpFailed = Message.NOTHING.value
         self.idle_looks = 0
+        self.pinned: Pinned | None = None
+        self.progress: tuple[int, int] | None = None
+        self.fetched: set[bytes] = set()
+        self.passes = 0
+
+    def unpin(self) -> None:
+        if self.pinned is not None:
+            self.pinned.snapshot.close()
+            self.pinned = None
+
+
+Step = Callable[[OpenPart], Awaitable[Message]]
 
 
 class Source:
@@ -48,6 +61,8 @@ class Source:
         self.server, self.snapshots = server, Snapshots(server)
         self.thread = ThreadPoolExecutor(1, "dump")
         self.open: OpenPart | None = None
+        self.steps: dict[bytes, Step] = {b"OPEN": self.read, b"JOIN": self.catch_up, b"PIN": self.pin,
+                                         b"CHECK": self.check, b"SEND": self.read}
 
     def answer(self, body: bytes, reply: Then) -> None:
         """Answer a request, now or in a later turn. Raises ValueError if it is damaged."""
@@ -59,12 +74,24 @@ class Source:
         except ProtocolError:
             lines = []
         match lines:
-            case [[b"OPEN", id, *words]]:
-                then(self.begin(id, Part.parse(words, len(self.server.node.keyspaces))).value, None)
+            case [[b"OPEN" | b"JOIN" as step, id, *words]]:
+                part = Part.parse(words, len(self.server.node.keyspaces))
+                then(self.begin(id, part, self.steps[step]).value, None)
             case [[b"READ", id]] if self.open is not None and self.open.id == id:
                 self.server.start(self.answer_read(self.open, then))
-            case [[b"READ", _]]:
+            case [[b"PIN" | b"CHECK" | b"SEND" as step, id]] if self.open is not None and self.open.id == id:
+                self.open.last = Message.NOTHING.value
+                self.open.task = self.server.loop.create_task(
+                    self.run(self.open, self.steps[step], self.open.task))
+                then(Message.NOTHING.value, None)
+            case [[b"KEEP", id]] if self.open is not None and self.open.id == id:
+                self.open.idle_looks = 0
+                then(Message.NOTHING.value, None)
+            case [[b"READ" | b"PIN" | b"CHECK" | b"SEND" | b"KEEP", _]]:
                 then(None, "ERR the part was given up")
+            case [[b"PAUSE", id, pause_ms]]:
+                self.server.cluster.member.open_transactions.pause(id, int(pause_ms))
+                then(Message.NOTHING.value, None)
             case [[b"CLOSE", id]]:
                 if self.open is not None and self.open.id == id:
                     self.open.pipe.is_closed = True
@@ -77,15 +104,16 @@ class Source:
         if self.open is not None:
             self.open.pipe.is_closed = True
             self.open.task.cancel()
+            self.open.unpin()
         await asyncio.to_thread(self.thread.shutdown)
 
-    def begin(self, id: bytes, part: Part) -> Message:
+    def begin(self, id: bytes, part: Part, step: Step) -> Message:
         server = self.server
         if server.stopping.is_set() or (
                 self.open is not None and not (self.open.pipe.is_closed and self.open.task.done())):
             return Message.BUSY
-        self.open = OpenPart(id, Pipe(lambda: (server.node.activity, server.engine.written_position)))
-        self.open.task = server.loop.create_task(self.read(self.open, part))
+        self.open = OpenPart(id, part, Pipe(lambda: (server.node.activity, server.engine.written_position)))
+        self.open.task = server.loop.create_task(self.run(self.open, step))
         server.start(self.watch(self.open))
         return Message.NOTHING
 
@@ -94,6 +122,8 @@ class Source:
             await asyncio.sleep(IDLE_LOOK_S)
             opened.idle_looks += 1
             opened.pipe.is_closed |= opened.idle_looks > IDLE_LOOKS_MAX
+        await asyncio.wait([opened.task])
+        opened.unpin()
 
     async def answer_read(self, opened: OpenPart, then: Then) -> None:
         messages, opened.idle_looks = opened.pipe.messages, 0
@@ -112,19 +142,13 @@ class Source:
             else:
                 then(message, None)
 
-    async def read(self, opened: OpenPart, part: Part) -> None:
-        fetched: set[bytes] = set()
-        passes = 0
+    async def run(self, opened: OpenPart, step: Step, before: Awaitable[None] | None = None) -> None:
+        """The step `before` may have sent its last message just before its end."""
         try:
-            while passes < PASSES_MAX:
-                pinned = await self.snapshots.take(part)
-                if not (lacking := await self.pass_over(pinned, opened.pipe, fetched, not part.slots)):
-                    return
-                await self.snapshots.fetch_items(lacking, opened.pipe.check_open)
-                if len(lacking) < LACKING_MAX or not fetched.isdisjoint(lacking):
-                    passes += 1            # one that was cut short has made progress, and does not count
-                fetched.update(lacking)
-            raise DumpFailed("a replica lacks items of a large collection")
+            if before is not None:
+                await before
+            opened.pipe.check_open()
+            opened.last = (await step(opened)).value
         except LedElsewhere as elsewhere:
             opened.last = Message.ELSEWHERE + b"%d" % elsewhere.member
         except (DumpFailed, StoreError, sqlite3.Error) as error:
@@ -136,6 +160,44 @@ class Source:
         except Exception:
             log.exception("reading a part of a dump failed")
             opened.last = DumpFailed("internal error, see the server's log")
+
+    # -- the steps ----------------------------------------------------------------------------
+
+    async def catch_up(self, opened: OpenPart) -> Message:
+        """What a replica fetches now does not prolong the pause."""
+        await self.snapshots.confirm(self.snapshots.partitions_of(opened.part))
+        return Message.READY
+
+    async def pin(self, opened: OpenPart) -> Message:
+        opened.unpin()
+        opened.progress = self.snapshots.progress(opened.part)
+        opened.pinned = await self.snapshots.take(opened.part)
+        return Message.READY if self.is_unchanged(opened) else Message.AGAIN
+
+    async def check(self, opened: OpenPart) -> Message:
+        await self.catch_up(opened)
+        return Message.READY if self.is_unchanged(opened) else Message.AGAIN
+
+    def is_unchanged(self, opened: OpenPart) -> bool:
+        return opened.progress is not None and opened.progress == self.snapshots.progress(opened.part)
+
+    async def read(self, opened: OpenPart) -> Message:
+        """A new snapshot is as good as that of a PIN, unless transactions across slots have gone on."""
+        part, fetched = opened.part, opened.fetched
+        is_exact = not part.slots or self.snapshots.coordinator.env.store.part_writes > 0
+        while opened.passes < PASSES_MAX:
+            if opened.pinned is None:
+                opened.pinned = await self.snapshots.take(part)
+                if opened.progress is not None and not self.is_unchanged(opened):
+                    return Message.AGAIN
+            pinned, opened.pinned = opened.pinned, None
+            if not (lacking := await self.pass_over(pinned, opened.pipe, fetched, is_exact)):
+                return Message.NOTHING
+            await self.snapshots.fetch_items(lacking, opened.pipe.check_open)
+            if len(lacking) < LACKING_MAX or not fetched.isdisjoint(lacking):
+                opened.passes += 1         # one that was cut short has made progress, and does not count
+            fetched.update(lacking)
+        raise DumpFailed("a replica lacks items of a large collection")
 
     async def pass_over(self, pinned: Pinned, pipe: Pipe, fetched: set[bytes], is_exact: bool) -> list[bytes]:
         work = self.thread.submit(read_snapshot, pinned, pipe, fetched, is_exact)

@@ -333,6 +333,7 @@ cdef class Driver(Links):
     cdef int commit(self) except -1:
         """Write the log of this turn, and tell the coordinator what became of its own writes."""
         self.set_off()
+        self.log_clock()
         cdef uint64_t began_ns = monotonic_ns() if self.engine.dirty() else 0
         try:
             self.store.commit()

@@ -47,6 +47,8 @@ cdef class Link:
     cdef uint64_t drained_bytes_out    # when all had last been sent
     cdef int still_looks               # since it has taken anything
     cdef Py_ssize_t largest_bytes      # of its large frames since it last had little unsent, or 0
+    cdef Py_ssize_t fresh_bytes        # at the end of `out`: frames that were added since it last sent
+    cdef int put_clock(self, uint64_t hlc) except -1
     cdef int receive(self, const char* text, Py_ssize_t count, Coordinator coordinator) except -1
     cdef int handle(self, const Frame* frame, Coordinator coordinator) except -1
     cdef int dispatch(self, const Frame* frame, Coordinator coordinator) except -1

@@ -15,8 +15,9 @@ from cluster.bus.headers cimport ReplyHeader
 from cluster.bus.results cimport PAIRED
 from cluster.bus.waits cimport FOR_LOG_WRITE, THIS_NODE, add_wait, subject_of
 from cluster.bus.wire cimport (
-    COMPARE, CONSULT, CONSULTED, EXECUTE, FRAME_BYTES_MAX, GOSSIP, LEASE, READ, STANDING, VERSION, Header,
-    OUTCOME, RELAYED, REPLY, make_frame, take_frame, zero,
+    ACKNOWLEDGE, APPEND, APPENDED, APPLY, BUNDLE, COMPARE, COMPARED, COMPLETED, CONSULT, CONSULTED, EXECUTE,
+    FRAME_BYTES_MAX, GOSSIP, LEASE, OUTCOME, READ, RELAYED, REPLY, STANDING, VERSION, VOTED, WRITE, Header,
+    make_frame, take_frame, zero,
 )
 from cluster.storage.store cimport PREFETCH_MAX
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -144,6 +145,7 @@ cdef class Link:
         text += part.body[:part.body_bytes]
         if coordinator is not None and self.member >= 0:
             coordinator.roster.silence.answered(self.member)
+            coordinator.clock.follow(part.header.sent_hlc)
         self.parts = text if <uint64_t>len(text) < part.header.annotation else None
         if self.parts is not None:
             return 0
@@ -179,6 +181,7 @@ cdef class Link:
         if PyBytes_GET_SIZE(frame) > SHORT_BYTES and len(frame) > UNSPLIT_BYTES_MAX:
             return self.add_in_parts(frame)
         self.out.pass_on(PyBytes_AS_STRING(frame), PyBytes_GET_SIZE(frame))
+        self.fresh_bytes += PyBytes_GET_SIZE(frame)
         self.frames_out += 1
         return True
 
@@ -193,8 +196,27 @@ cdef class Link:
         for start in range(0, size, part_bytes):
             part = make_frame(PART, &header, b"", 0, <char*>frame + start, min(part_bytes, size - start))
             self.out.pass_on(part, len(part))
+            self.fresh_bytes += len(part)
             self.frames_out += 1
         return True
+
+    cdef int put_clock(self, uint64_t hlc) except -1:
+        """Put a later clock into the fresh frames that tell of stored data, unless they are spooled."""
+        cdef Py_ssize_t at = max(self.out.size - self.fresh_bytes, 0), length
+        cdef Frame frame
+        while at < self.out.size:
+            try:
+                length = take_frame(self.out.start + at, self.out.size - at, &frame)
+            except BadFrame:               # its receiver deals with that
+                break
+            if length == 0:
+                break
+            if frame.kind == PART or frame.kind in (
+                    APPEND, APPENDED, APPLY, COMPLETED, VOTED, WRITE, BUNDLE, ACKNOWLEDGE, VERSION, CONSULTED,
+                    EXECUTE, REPLY, COMPARE, COMPARED, RELAYED):
+                (<Header*>(self.out.start + at + HEADER_AT)).sent_hlc = hlc
+            at += length
+        return 0
 
     def hold_up(self, uint64_t ms):
         """A write of the log has taken so long: add that to the wait that each unsent reply reports. If some

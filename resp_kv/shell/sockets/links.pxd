@@ -25,6 +25,9 @@ cdef class Links(Turns):
     cdef public bint shares_pressure               # so the brake holds no link (member/pressure.py)
     cdef public Coordinator coordinator            # None: this node is on its own
     cdef public object peers
+    cdef uint64_t part_writes                      # of the store, as `log_clock` has last seen them
+    cdef uint64_t orders_logs_until_ms             # see links.pyx
+    cdef int log_clock(self) except -1
     cdef int hold(self, object owner, Stream stream) except -1
     cdef set unhurried                     # links with frames that no client waits for
     cdef int flush_later(self, Link link) except -1

@@ -10,6 +10,11 @@ disk.
 They in turn hold their clients back: while much is unsent to a node that still reads, clients that write wait
 (`traffic.slow_links`). Commands of other nodes do not, or two nodes could wait for each other. Nobody waits
 so for another data centre: the writes that need one take turns instead (routing/pipeline/distant_writes.py).
+
+A restore cuts each node's log before the first turn that has a later timestamp. Transactions across slots
+need those cuts to be like a crash of all nodes at once: none has a turn without the turns that it has heard
+from. So while there are such transactions, each turn logs its clock, and frames leave with the clock of their
+turn's end.
 """
 
 import logging
@@ -30,6 +35,10 @@ from engine.errors import WriteRefused
 log = logging.getLogger("resp_kv.links")
 
 UNHURRIED_S = 0.005
+CLOCK_KEY = b"\x40\x11"            # an empty record, stamped with the clock
+
+cdef enum:
+    ORDERED_MS = 10_000            # for which the logs stay ordered after the last part of a transaction
 
 
 cdef class Links(Turns):
@@ -220,6 +229,10 @@ cdef class Links(Turns):
         cdef int left
         if link.connecting or link.stream is None or link.stream.held:
             return 0
+        if self.clock.now_ms < self.orders_logs_until_ms:
+            self.clock.follow(self.engine.greatest_hlc)
+            link.put_clock(self.clock.last)
+        link.fresh_bytes = 0
         left = link.stream.flush(&link.bytes_out)
         if left == BROKEN:
             return self.end_link(link, "the connection broke")
@@ -253,6 +266,21 @@ cdef class Links(Turns):
             self.node.router.depart()
         if self.coordinator is not None:
             self.coordinator.depart()
+        return 0
+
+    cdef int log_clock(self) except -1:
+        """Call this before the log is written."""
+        if self.coordinator is None:
+            return 0
+        if self.part_writes != self.store.part_writes or self.coordinator.replica.open_parts:
+            self.part_writes = self.store.part_writes
+            self.orders_logs_until_ms = self.clock.now_ms + ORDERED_MS
+        if self.clock.now_ms < self.orders_logs_until_ms and self.engine.dirty() and (
+                self.clock.last > self.engine.greatest_hlc):
+            try:
+                self.store.keep(CLOCK_KEY, self.clock.last, b"")
+            except StoreError:             # the write of the log reports that
+                pass
         return 0
 
     cdef bint has_more(self) except -1:

@@ -163,6 +163,7 @@ class Copies:
             raise EngineError("CUT comes once, after START has answered")
         if self.clock.is_credible(hlc):
             self.clock.observe(hlc)        # what this node stamps from now on is behind the cut
+            self.clock.stamp()             # and so is what others do when they hear from it
         self.engine.commit()
         sequence = self.engine.stats()["sequence"]
         return first, sequence, await self.loop.run_in_executor(None, self.add_log, first)

@@ -2,7 +2,7 @@ from cluster.storage.store cimport Store
 from cluster.versions.row cimport Row
 from engine.engine cimport Engine
 from engine.log.patch cimport PatchWriter
-from libc.stdint cimport uint32_t
+from libc.stdint cimport uint32_t, uint64_t
 from resp_kv.shell.counting.changes cimport KeyJournal
 from resp_kv.shell.counting.sparse_ranges cimport SparseRanges
 from resp_kv.shell.expiry.tracker cimport ExpiryTracker
@@ -33,5 +33,6 @@ cdef class EngineStore(Store):
     cdef public object flush_now   # empties the memtables, or returns False
     cdef public bint is_alone      # no code of a cluster holds borrowed items
     cdef public uint32_t largest_value_bytes   # that was read or written since somebody set this to 0
+    cdef readonly uint64_t part_writes         # of transactions across slots, since the start
     cdef bint is_retrying          # `load` has just brought what the next read needs
     cdef int room_when_braked(self) except -1

@@ -9,6 +9,7 @@ since compactions and checkpoints rely on all that is in memory being newer than
 """
 
 from cluster.placement.keys cimport BUCKET_PREFIX_BYTES, PREFIX_BYTES, SLOTS
+from cluster.storage.hidden_keys cimport HIDDEN_KEY_BYTES, is_part_key
 from cluster.storage.store cimport PREFETCH_MAX, Quotation, Span
 from cluster.versions.head cimport is_head
 from cluster.versions.summary cimport is_summarized
@@ -159,6 +160,8 @@ cdef class EngineStore(Store):
         for watch in self.watches:
             (<WriteWatch>watch).note(key[:key_bytes], row)
         self.expiry.note(&entry)
+        if key_bytes == HIDDEN_KEY_BYTES and is_part_key(key, key_bytes):
+            self.part_writes += 1
         if is_head(row) and is_summarized(row) and is_user_key(key, key_bytes):
             self.field_slots[prefix_of(key, key_bytes)] = 1
         try:

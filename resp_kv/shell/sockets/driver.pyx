@@ -331,21 +331,15 @@ cdef class Driver(Links):
         self.turn()
 
     cdef int commit(self) except -1:
-        """Write the log of this turn, and tell the coordinator what became of its own writes."""
+        """Write the log of this turn, and tell the coordinator what became of its own writes.
+
+        That may start the next entry of a commit log. Followers count this node's copy of it, so it is
+        written before the frames leave, too."""
         self.set_off()
-        self.log_clock()
-        cdef uint64_t began_ns = monotonic_ns() if self.engine.dirty() else 0
-        try:
-            self.store.commit()
-        except Exception as error:
-            self.commit_failed(str(error))
-            if self.coordinator is not None:
-                self.coordinator.commits.commit_failed(str(error))
-            return 0
-        if began_ns and monotonic_ns() >= began_ns + STALL_NS_MIN:
-            self.note_slow_commit(began_ns)
-        if self.coordinator is not None:
+        if write_log(self) and self.coordinator is not None:
             self.coordinator.commits.committed(self.engine.written_position, self.engine.synced_position)
+            if self.engine.dirty() and write_log(self) and self.coordinator.commits.uncommitted:
+                self.loop.call_soon(self.go_on_woken)
         return 0
 
     def note_slow_commit(self, uint64_t began_ns):
@@ -677,3 +671,19 @@ cdef class Driver(Links):
 cdef inline bint drops_input(Connection connection) noexcept:
     """A client that cannot finish sending would never read why it is being closed."""
     return connection.closing and connection.parser.trusted and not connection.ended
+
+
+cdef bint write_log(Driver driver) except -1:
+    """Return whether all that was pending is written."""
+    driver.log_clock()
+    cdef uint64_t began_ns = monotonic_ns() if driver.engine.dirty() else 0
+    try:
+        driver.store.commit()
+    except Exception as error:
+        driver.commit_failed(str(error))
+        if driver.coordinator is not None:
+            driver.coordinator.commits.commit_failed(str(error))
+        return False
+    if began_ns and monotonic_ns() >= began_ns + STALL_NS_MIN:
+        driver.note_slow_commit(began_ns)
+    return True

@@ -12,6 +12,7 @@ from resp_kv.resp.encoding import elements_of
 from resp_kv.routing.across.parts import Step
 from resp_kv.routing.held_reads import SHOWING_DEADLINES
 from tests.e2e.differential.episodes import keys_of
+from tests.e2e.round_trips.thresholds import FAR_MS
 from tests.resp_kv.routing.across import twins
 from tests.resp_kv.routing.across.five_nodes import abort, five_nodes, multi, stop_before, stopping
 from tests.resp_kv.routing.across.twins import KEYED, SIZES, RawClient, RowCalls, resolved
@@ -22,7 +23,8 @@ LEVELS = {
     "SERIAL": ["KV.CONSISTENCY", "READ", "SERIAL", "WRITE", "SERIAL"], "READONLY": ["READONLY"]}
 DRAWS = 8
 # Some of their forms look at nothing, or at each replica as it is.
-MAY_PASS = {"set", "setex", "psetex", "mset", "msetex", "kv.set", "kv.del", "kv.where"}
+MAY_PASS = {"set", "setex", "psetex", "mset", "msetex", "restore", "restore-asking", "kv.set", "kv.del",
+            "kv.where"}
 # No form of these has only one key and runs in a transaction across slots.
 NOT_INSIDE = (Route.SCRIPT, Route.TWO_DATABASES, Route.WATCH)
 
@@ -90,6 +92,31 @@ def test_on_a_held_key(level, seed):
         cluster.wait_until(lambda: ended)
         cluster.wait_ms(20)
         wrong += twins.differences_in(spread, whole, keys)
+        assert not wrong, "\n".join(wrong)
+
+
+@pytest.mark.parametrize("seed", [0, *[pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 12)]])
+def test_a_write_of_several_keys_follows_the_decided_holder_of_one(seed):
+    """It may replace a destination without looking at it."""
+    rows = [row for row in KEYED if row.is_write and (row.movable_keys or row.last_key != row.first_key)]
+    with five_nodes() as cluster:
+        spread, whole = RawClient(cluster, seed % 5), RawClient(cluster, 0, ["SELECT", 1])
+        twins.load_scripts(spread)
+        fillings, calls, _ = zip(*[good_call(whole, RowCalls(seed, row), size_of(number))
+                                   for number, row in enumerate(rows, seed)], strict=True)
+        holder = multi(*[["PEXPIREAT", keys_of(words)[-(seed % 2)], FAR_MS + 7] for words in calls])
+        for client in spread, whole:
+            client.ask_all([words for filling in fillings for words in multi(*filling)])
+        expected = whole.ask_all([*holder, *calls])[len(holder):]
+        stop, _ = stop_before(cluster, Step.COMMIT, cluster.connect(0), holder)
+        clients = [RawClient(cluster, seed % 5) for _ in calls]
+        for client, words in zip(clients, calls, strict=True):
+            client.send([words])
+        cluster.wait_ms(40)
+        assert any(client.unanswered for client in clients)
+        stop.go_on()
+        wrong = twins.differences(calls, [client.replies()[0] for client in clients], expected)
+        wrong += twins.differences_in(spread, whole, [key for words in calls for key in keys_of(words)])
         assert not wrong, "\n".join(wrong)
 
 

@@ -1,7 +1,7 @@
 """A client's transaction from its EXEC to its reply, and a group of them that is tried together."""
 
-from collections import Counter
 import re
+from collections import Counter
 from collections.abc import Callable, Collection, Generator
 from dataclasses import dataclass
 from typing import Any

@@ -175,6 +175,7 @@ def test_ten_thousand_keys(cluster):
 def test_transfers_take_effect_once_when_their_node_is_killed(cluster):
     """The clients and the checker are those of `make soak`."""
     victim, *others = cluster.nodes
+    survivors = [node.client() for node in others]
     banks = AcrossBanks()
     clients = [BankClient(number, [node], banks, seed=1, strict=False, pause_s=0.001)
                for number, node in enumerate([victim] * 12 + others)]
@@ -198,6 +199,7 @@ def test_transfers_take_effect_once_when_their_node_is_killed(cluster):
         for client in clients:
             client.join()
     banks.judge(others[0])
+    eventually(lambda: not any(client.info("cluster")["cross_slot_open_parts"] for client in survivors))
     cluster.mend()
     banks.judge(victim)
     assert banks.faults == [] and not any(client.crash for client in clients)

@@ -119,25 +119,29 @@ def test_a_leader_with_room_gives_its_estimate_for_full_replicas(tmp_path):
         eventually(is_explained)
 
 
-def test_transactions_across_slots_fill_the_disks_and_leave_no_key_held(tmp_path):
+@pytest.mark.parametrize("size", [200, *[pytest.param(size, marks=pytest.mark.long) for size in (25, 500)]])
+def test_transactions_across_slots_fill_the_disks_and_leave_no_key_held(tmp_path, size):
     def store(count):
-        batch = [f"key:{len(keys) + number}" for number in range(count)]
-        client.pipeline().incrby("count", count).mset({key: os.urandom(VALUE_BYTES) for key in batch}).execute()
+        batch = {f"key:{len(keys) + number}": os.urandom(VALUE_BYTES) for number in range(count)}
+        client.pipeline().incrby("count", count).mset(batch).execute()
         keys.extend(batch)
 
     with nodes_on_small_disks(tmp_path, 3) as (nodes, _):
         client, keys = nodes[0].client(), []
+        store(100)
         with pytest.raises(redis.ResponseError, match="MISCONF"):
             while True:
-                store(BATCH)
+                store(size)
         keep_full(nodes)
         with pytest.raises(redis.ResponseError, match="MISCONF"):
             store(2)
         reading = client.pipeline()
         reading.watch("count", *keys[-2:])
         reading.multi()
-        reading.get("count").exists(*[f"key:{number}" for number in range(len(keys) + BATCH)])
+        reading.get("count").exists(*[f"key:{number}" for number in range(len(keys) + size)])
         assert reading.execute() == [b"%d" % len(keys), len(keys)]
+        with pytest.raises(redis.ResponseError, match="Delete fewer keys at once"):
+            client.pipeline().delete("count", *[f"{{tag}}{number}" for number in range(10_000)]).execute()
         assert eventually(lambda: accepted(client.pipeline().delete(*keys[:5]).execute)) == [5]
         assert client.delete(*keys) == len(keys) - 5
         assert_writes_resume(nodes)

@@ -55,6 +55,8 @@ class History:
                 self.take_first_backup()
         for database, key, _ in self.random.sample(values, len(values) // 2):
             ask_all(self.link, [("SELECT", database), ("PEXPIREAT", key, thresholds.FAR_MS + len(key))])
+        held = [key for database, key, _ in values[::3] if database == 0]      # and released unchanged
+        ask_all(self.link, [("SELECT", 0), ("MULTI",), ("EXISTS", *held), ("INCR", "holder"), ("EXEC",)])
 
     def shuffled(self, items):
         items = list(items)

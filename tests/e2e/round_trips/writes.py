@@ -99,9 +99,18 @@ class Writer:
         way, keys = calls.random.random(), keys_of(words)
         if way < 0.15 and not calls.row.no_script:
             return self.link.ask(b"EVAL", SCRIPT, b"%d" % len(keys), *keys, *words)
+        if way >= 0.6 and not calls.row.no_multi and (reply := self.send_across(calls, words)) is not None:
+            return reply
         if way < 0.3 and not calls.row.no_multi:
             return self.link.ask_all([[b"MULTI"], words, [b"EXEC"]])[-1].removeprefix(b"*1\r\n")
         return self.link.ask(*words)
+
+    def send_across(self, calls, words):
+        """Send it in a transaction that writes a key of another slot, and holds a missing one. Return None if
+        the command cannot be part of that."""
+        others = [[b"SET", b"{across}" + calls.tag.encode(), b"1"], [b"EXISTS", b"never written"]]
+        reply = self.link.ask_all([[b"MULTI"], *others, words, [b"EXEC"]])[-1]
+        return None if reply.startswith(b"-") else reply.removeprefix(b"*3\r\n+OK\r\n:0\r\n")
 
 
 def data_of(link, keys):

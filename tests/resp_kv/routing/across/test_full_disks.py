@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.versions.version import Version
 from resp_kv.routing.across.parts import Step
 from tests.resp_kv.rig import ReplyError
 from tests.resp_kv.routing.across.between_steps import (
@@ -74,6 +75,30 @@ def test_full_nodes_end_the_attempt_of_a_dead_one(cluster, step, expected):
     assert other.pipeline(*LOOK) == expected
     assert other.took_ms < 2000
     cluster.wait_until(lambda: not any(one.node.whole.replica.open_parts for one in cluster.machines[1:]))
+
+
+def test_full_nodes_clear_the_marks_of_lost_parts(cluster):
+    stop_before(cluster, Step.CHECK, prepare(cluster), ORDER)
+    cluster.wait_ms(100)
+    for machine in cluster.machines:
+        replica = machine.node.whole.replica
+        for key, (hlc, *_) in list(replica.open_parts.items()):
+            replica.apply_all([Version(key, hlc + 1, 2, tombstone=True)])
+    assert not held_parts(cluster)
+    fill(cluster)
+    assert cluster.connect(1).pipeline(*LOOK) == BEFORE
+
+
+def test_each_replica_keeps_room_for_what_a_commit_will_write(cluster):
+    def weights():
+        cluster.wait_ms(100)
+        return [cluster.machines[node].node.whole.logs.full_disks.held_weight()
+                for node in cluster.replicas_of("a")]
+
+    stop, replies = stop_before(cluster, Step.CHECK, prepare(cluster), multi("SETRANGE a 99999 x", "INCR b"))
+    assert min(weights()) > 100_000
+    assert outcome(cluster, stop, replies) == [100_000, 11]
+    assert weights() == [0] * 3
 
 
 def test_reads_watches_and_deletes_go_on(cluster):

@@ -4,9 +4,9 @@ They have no locks meanwhile. The step that releases keys wakes their waiters in
 first began to wait. A mark can also go in ways that this node does not notice, such as a plain SET or a
 step at another leader, so waiters look again now and then.
 
-Those that will hold the key themselves come last, and by the age of their transactions. So a step that is sent
-again after a time-out keeps its place. At a distance each release renews their time, as a turn does in any
-long queue (execution.pyx).
+Those that will hold the key themselves come last, and by the age of their transactions. So a step that is
+sent again after a time-out keeps its place. At a distance each release renews their time, as a turn does in
+any long queue (execution.pyx).
 
 A command with several keys may never find them free together, if transactions keep taking single ones. So
 after PASSES_MAX such turns its keys are *reserved*: no later attempt holds them before it has ended.

@@ -126,22 +126,29 @@ def test_transactions_across_slots_fill_the_disks_and_leave_no_key_held(tmp_path
         client.pipeline().incrby("count", count).mset(batch).execute()
         keys.extend(batch)
 
+    def refusal_of(transaction):
+        """A compaction may make room at any time."""
+        keep_full(nodes)
+        try:
+            transaction()
+        except redis.ResponseError as error:
+            return str(error)
+        return ""
+
     with nodes_on_small_disks(tmp_path, 3) as (nodes, _):
         client, keys = nodes[0].client(), []
         store(100)
         with pytest.raises(redis.ResponseError, match="MISCONF"):
             while True:
                 store(size)
-        keep_full(nodes)
-        with pytest.raises(redis.ResponseError, match="MISCONF"):
-            store(2)
+        eventually(lambda: "MISCONF" in refusal_of(lambda: store(2)))
         reading = client.pipeline()
         reading.watch("count", *keys[-2:])
         reading.multi()
         reading.get("count").exists(*[f"key:{number}" for number in range(len(keys) + size)])
         assert reading.execute() == [b"%d" % len(keys), len(keys)]
-        with pytest.raises(redis.ResponseError, match="Delete fewer keys at once"):
-            client.pipeline().delete("count", *[f"{{tag}}{number}" for number in range(10_000)]).execute()
+        many = ["other", *[f"{{tag}}{number}" for number in range(10_000)]]
+        eventually(lambda: "Delete fewer keys at once" in refusal_of(client.pipeline().delete(*many).execute))
         assert eventually(lambda: accepted(client.pipeline().delete(*keys[:5]).execute)) == [5]
         assert client.delete(*keys) == len(keys) - 5
         assert_writes_resume(nodes)

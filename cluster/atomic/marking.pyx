@@ -112,14 +112,23 @@ cdef int remove_mark(KeyspaceView keyspace, bytes key, const Sight* sight, uint6
         retime_collection(keyspace, key, expiry_from(deadline_ms))
         return keep_deadline(keyspace, key, deadline_ms)
     if sight.is_live or not sight.is_marked or has_older_value(view, key):
-        return retime_string(view, key, sight.lane, expiry_from(deadline_ms))
+        retime_string(view, key, sight.lane, expiry_from(deadline_ms))
+        return remove_stale_marks(view, key, sight.lane)
     return view.overwrite(key, b"", True, 0, False)
+
+
+cdef int remove_stale_marks(View view, bytes key, uint64_t lane) except -1:
+    """A replica that has missed the end of a lane's earlier attempt may have brought a marked sibling."""
+    cdef Row row
+    while find(view, key, &row) and lane_in(row.expiry) == lane:
+        retime_string(view, key, lane, expiry_from(0))
+    return 0
 
 
 cdef int keep_deadline(KeyspaceView keyspace, bytes key, uint64_t deadline_ms) except -1:
     """A collection with this deadline has been written. Commands run at the time of their attempt, but get
     new stamps, and an item that is stamped after a deadline would outlive it. So move that behind them."""
-    if not 0 < deadline_ms <= keyspace.view.clock.last >> LOGICAL_BITS:
+    if not is_due(keyspace.view, deadline_ms):
         return 0
     cdef Head head = keyspace.view.state(key).head
     if head is not None and is_timed(head, head.cover) and (
@@ -127,6 +136,25 @@ cdef int keep_deadline(KeyspaceView keyspace, bytes key, uint64_t deadline_ms) e
         retime_collection(keyspace, key, expiry_from(
             max(deadline_or_never(head.expiry), (keyspace.view.stamp() >> LOGICAL_BITS) + 1)))
     return 0
+
+
+cdef uint64_t stamp_of_due_deadline(View view, bytes key, uint64_t deadline_ms) except? 1:
+    """Return when the TTL of a collection was last set, or 0 if new stamps have not reached the deadline."""
+    cdef Head head = view.state(key).head if is_due(view, deadline_ms) else None
+    return 0 if head is None else head.ttl_hlc
+
+
+cdef int end_if_prolonged(View view, bytes key, uint64_t deadline_ms) except -1:
+    """A collection has been released, and no command has replaced this deadline. If it had to be moved, the
+    key expires now, as a marker. Otherwise the next attempt would find it alive, and move it again."""
+    cdef Head head = view.state(key).head if is_due(view, deadline_ms) else None
+    if head is not None and key_deadline_ms(head) > deadline_ms:
+        view.overwrite(key, b"", True, deadline_ms, False)
+    return 0
+
+
+cdef inline bint is_due(View view, uint64_t deadline_ms) noexcept:
+    return 0 < deadline_ms <= view.clock.last >> LOGICAL_BITS
 
 
 cdef int log_replacement(View view, bytes key) except -1:

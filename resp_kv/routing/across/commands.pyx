@@ -1,6 +1,7 @@
 """Running the commands of one key of an attempt at its leader, with the bodies that all jobs use."""
 
-from cluster.atomic.marking cimport Sight, VersionName, keep_deadline, look_at, note_aliases
+from cluster.atomic.marking cimport (
+    Sight, VersionName, keep_deadline, look_at, note_aliases, stamp_of_due_deadline)
 from libc.stdint cimport uint64_t
 from resp_kv.commands.hot_keys.counter cimport KeyCounter
 from resp_kv.commands.index cimport CommandIndex
@@ -33,7 +34,8 @@ cdef KeyspaceView keyspace_of(CommandContext context, Share share):
 
 cdef bytes run_commands(CommandContext context, Share share, bint is_late):
     """Return their replies. They are `late` if the clock has been put back to the time of their attempt.
-    Raises NeedsDisk and StoreError."""
+    One that then replaces a deadline which is due clears that of the share. Raises NeedsDisk and
+    StoreError."""
     cdef KeyspaceView keyspace = keyspace_of(context, share)
     cdef const char* at = share.commands
     cdef const char* end = at + len(share.commands)
@@ -41,7 +43,7 @@ cdef bytes run_commands(CommandContext context, Share share, bint is_late):
     cdef Command row
     cdef Sight sight
     cdef Py_ssize_t number = 0
-    cdef uint64_t began_ns
+    cdef uint64_t began_ns, ttl_hlc = 0
     cdef bint has_written = False
     try:
         while at < end:
@@ -52,11 +54,16 @@ cdef bytes run_commands(CommandContext context, Share share, bint is_late):
                 if row.route == VERSIONED and not (has_written or sight.is_live):
                     note_placeholder(keyspace, share, sight.version)
                 has_written = True
+                ttl_hlc = stamp_of_due_deadline(keyspace.view, share.key, share.deadline_ms)
             began_ns = monotonic_ns()
             run_words(context, row, parser.argv, parser.argc)
             count_time(context, share, row, number, began_ns)
             number += 1
-            if is_late and row.is_write and sight.is_live and sight.is_collection:
+            if not (is_late and row.is_write):
+                continue
+            if ttl_hlc != stamp_of_due_deadline(keyspace.view, share.key, share.deadline_ms):
+                share.deadline_ms = 0
+            if sight.is_live and sight.is_collection:
                 keep_deadline(keyspace, share.key, sight.deadline_ms)
     except (ProtocolError, CommandError):
         raise StoreError(DAMAGED) from None

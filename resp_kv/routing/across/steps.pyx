@@ -21,8 +21,8 @@ Any step may come late, or twice. These invariants are checked, and a broken one
 
 cimport cython
 from cluster.atomic.marking cimport (
-    Sight, VersionName, is_same_version, log_replacement, log_replacements_ahead, look_at, note_aliases,
-    put_mark, remove_mark)
+    Sight, VersionName, end_if_prolonged, is_same_version, log_replacement, log_replacements_ahead, look_at,
+    note_aliases, put_mark, remove_mark, stamp_of_due_deadline)
 from cluster.atomic.receipts cimport RECEIPT_MS, RECEIPT_REPLY_BYTES_MAX
 from cluster.atomic.view cimport View
 from cluster.placement.keys cimport PREFIX_BYTES
@@ -394,8 +394,11 @@ cdef class Run:
             return replies
         remove_mark(keyspace_of(self.context, share), share.key, &held, share.deadline_ms)
         look_at(self.view, share.key, &free)
+        cdef bint was_due = stamp_of_due_deadline(self.view, share.key, share.deadline_ms) != 0
         if commits and held.is_marked and (share.has_effects or not free.is_live or free.has_timed_fields):
             replies = run_commands(self.context, share, True)
+        if was_due:
+            end_if_prolonged(self.view, share.key, share.deadline_ms)
         look_at(self.view, share.key, &last)
         if last.lane == self.header.lane:
             self.halt("a part ends, and one of its keys keeps its mark")

@@ -1,0 +1,27 @@
+"""A commit stamps its items after the time of its attempt. That must not prolong a collection's life."""
+
+import pytest
+
+from resp_kv.routing.across.parts import Step
+from tests.resp_kv.routing.across.between_steps import outcome
+from tests.resp_kv.routing.across.five_nodes import begin, five_nodes, multi, stop_before
+
+PAIRS = [word for number in range(200) for word in (number, 1)]
+
+
+@pytest.mark.parametrize(("create", "command", "is_left"), [
+    (["HSET", "k", "f", 1], "HSET k new 1", False),
+    (["HSET", "k", *PAIRS], "HDEL k 0", False),
+    (["HSETEX", "k", "EX", 999, "FIELDS", 200, *PAIRS], "HLEN k", False),
+    (["HSETEX", "k", "EX", 999, "FIELDS", 200, *PAIRS], "EXPIRE k 100", True)])
+def test_a_waiter_does_not_find_what_has_expired_under_the_mark(create, command, is_left):
+    with five_nodes() as cluster:
+        client = cluster.connect(0)
+        client.pipeline(create, ["PEXPIRE", "k", 100])
+        stop, replies = stop_before(cluster, Step.DECIDE, client, multi(command, "EXISTS k", "INCR a"))
+        cluster.wait_ms(300)
+        waiter = begin(cluster.connect(1), [["PERSIST", "k"]])
+        cluster.wait_ms(5)
+        assert outcome(cluster, stop, replies)[1:] == [1, 1]
+        cluster.wait_until(lambda: waiter)
+        assert waiter == [is_left] and client.call("EXISTS", "k") == is_left

@@ -30,6 +30,7 @@ cdef int remove_mark(KeyspaceView keyspace, bytes key, const Sight* sight, uint6
 cdef int keep_deadline(KeyspaceView keyspace, bytes key, uint64_t deadline_ms) except -1
 cdef uint64_t stamp_of_due_deadline(View view, bytes key, uint64_t deadline_ms) except? 1
 cdef int end_if_prolonged(View view, bytes key, uint64_t deadline_ms) except -1
+cdef bytes delete_ended_hash(View view, bytes key)
 cdef int log_replacement(View view, bytes key) except -1
 cdef bint log_replacements_ahead(View view, list keys, uint64_t lane) except -1
 cdef int note_aliases(View view, dict versions) except -1

@@ -153,6 +153,17 @@ cdef int end_if_prolonged(View view, bytes key, uint64_t deadline_ms) except -1:
     return 0
 
 
+cdef bytes delete_ended_hash(View view, bytes key):
+    """Delete a hash whose last field has expired before the key, and return its summary; else None."""
+    cdef Head head = view.state(key).head
+    cdef bytes summary = None if head is None else summary_of(head)
+    cdef uint64_t end_ms = int.from_bytes(summary[8:16], "little") if summary else 0
+    if not is_due(view, end_ms) or 0 < key_deadline_ms(head) < end_ms:
+        return None
+    view.overwrite(key, b"", True, 0, False)
+    return summary
+
+
 cdef inline bint is_due(View view, uint64_t deadline_ms) noexcept:
     return 0 < deadline_ms <= view.clock.last >> LOGICAL_BITS
 

@@ -21,8 +21,8 @@ Any step may come late, or twice. These invariants are checked, and a broken one
 
 cimport cython
 from cluster.atomic.marking cimport (
-    Sight, VersionName, end_if_prolonged, is_same_version, log_replacement, log_replacements_ahead, look_at,
-    note_aliases, put_mark, remove_mark, stamp_of_due_deadline)
+    Sight, VersionName, delete_ended_hash, end_if_prolonged, is_same_version, log_replacement,
+    log_replacements_ahead, look_at, note_aliases, put_mark, remove_mark, stamp_of_due_deadline)
 from cluster.atomic.receipts cimport RECEIPT_MS, RECEIPT_REPLY_BYTES_MAX
 from cluster.atomic.view cimport View
 from cluster.placement.keys cimport PREFIX_BYTES
@@ -43,6 +43,7 @@ from resp_kv.routing.across.parts cimport (
 
 from cluster.atomic.mark_waits import RESERVED
 from cluster.branches import reached
+from cluster.collections.expiring_hash import count_fields
 from cluster.errors import NeedsDisk, StoreError
 from resp_kv.routing.across.commands import DAMAGED
 from resp_kv.routing.execute.watching import CLOCK_ERROR_MS, dot_of, holds, watch
@@ -294,11 +295,25 @@ cdef class Run:
                 look_at(self.view, share.key, &sight)
                 if sight.changes_ms or sight.has_timed_fields:     # it may have to be read again
                     held.commands = share.commands
+                if sight.is_collection and not sight.is_live:
+                    self.view.stamp()
+                    self.purge_hash(share)
                 put_mark(keyspace_of(self.context, share), share.key, &sight, self.header.lane)
         answer.state, answer.partitions = HELD, request.partitions
         answer.only_removes, answer.limits = request.only_removes, self.present_limits()
         return self.store(self.load(request.partition, self.header.lane, False), answer,
                           NAMES | COMMANDS | VERSIONS | LIMITS, True)
+
+    cdef bint purge_hash(self, Share share) except -1:
+        """Do what KV.HPURGE does if the last field of a hash has expired, and return whether it has. A
+        placeholder would hide that hash from the purge, and the stamps of a release would prolong it."""
+        if (summary := delete_ended_hash(self.view, share.key)) is None:
+            return False
+        keyspace_of(self.context, share)
+        node = self.context.node
+        node.stats.expired_subkeys += count_fields(summary)
+        node.observers.last_field_expired(self.context, share.key[PREFIX_BYTES:])
+        return True
 
     cdef bint has_all_marks(self, Part part) except -1:
         cdef Share share
@@ -400,6 +415,8 @@ cdef class Run:
         if was_due:
             end_if_prolonged(self.view, share.key, share.deadline_ms)
         look_at(self.view, share.key, &last)
+        if last.has_timed_fields and self.purge_hash(share):
+            return replies
         if last.lane == self.header.lane:
             self.halt("a part ends, and one of its keys keeps its mark")
         if held.is_marked and is_same_version(free.version, last.version):

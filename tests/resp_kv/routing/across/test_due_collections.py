@@ -25,3 +25,21 @@ def test_a_waiter_does_not_find_what_has_expired_under_the_mark(create, command,
         assert outcome(cluster, stop, replies)[1:] == [1, 1]
         cluster.wait_until(lambda: waiter)
         assert waiter == [is_left] and client.call("EXISTS", "k") == is_left
+
+
+@pytest.mark.parametrize("fields", [1, 200])
+@pytest.mark.parametrize(("step", "command", "reply"), [
+    (Step.HOLD, "EXISTS k", 0), (Step.DECIDE, "EXISTS k", 1), (Step.DECIDE, "HINCRBY k 0 1", 2)])
+def test_a_hash_ends_once_with_its_last_field(fields, step, command, reply):
+    with five_nodes(settings={"notify-keyspace-events": "Eh"}) as cluster:
+        client, listener = cluster.connect(0), cluster.connect(1)
+        listener.call("SUBSCRIBE", "__keyevent@0__:hexpired")
+        client.call("HSETEX", "k", "PX", 100, "FIELDS", fields, *PAIRS[:2 * fields])
+        stop, replies = stop_before(cluster, step, client, multi(command, "INCR a"))
+        cluster.wait_ms(300)
+        waiter = begin(cluster.connect(1), multi("EXISTS k"))
+        cluster.wait_ms(5)
+        assert outcome(cluster, stop, replies) == [reply, 1]
+        client.call("KV.HPURGE", "k")
+        cluster.wait_ms(100)
+        assert (waiter, len(listener.messages)) == ([[0]], 1)

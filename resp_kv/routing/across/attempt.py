@@ -145,6 +145,14 @@ class Attempt(Group):
             yield from self.wait_for_older(holds)
         return False
 
+    def refuse(self, transactions: list[Transaction], failure: Failure) -> None:
+        """One that only reads needs no disk that takes writes, and so goes back to reading."""
+        first = self.transactions[0]
+        if len(self.transactions) == 1 and not first.divided.has_effects and is_lack_of_room(failure):
+            first.readings = 0
+        else:
+            super().refuse(transactions, failure)
+
     def wait_for_older(self, holds: Round) -> Steps:
         """The next attempt may begin with the same partition as this one, and would only yield again."""
         older = [new_part(answer.partition, answer.shares) for answer in holds.objections

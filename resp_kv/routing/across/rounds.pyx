@@ -15,7 +15,8 @@ from cluster.bus.roster cimport Roster
 from cluster.bus.waits cimport FOR_LOCK, THIS_NODE, charge, end_wait, swap_ending
 from resp_kv.routing.across.bounds cimport JOB_WEIGHT_MAX, refusal_of_sizes
 from resp_kv.routing.across.parts cimport (
-    ABORT, DONE, HOLD, HOLD_FIRST, MUST_WAIT, NEEDS_KEYS, READ, WATCH, Header, Part, Share, Step, new_part)
+    ABORT, COMMIT, DECIDE, DONE, HOLD, HOLD_FIRST, MUST_WAIT, NEEDS_KEYS, READ, WATCH, Header, Part, Share,
+    Step, new_part)
 from resp_kv.routing.across.step_job cimport StepJob, answers_in, make_step_job
 from resp_kv.routing.execute.forwarding cimport route_job
 
@@ -34,6 +35,7 @@ cdef enum:
     GUESSED_KEY_BYTES = 2048       # that a key counts for beside its commands, before the first answer
     BLIND_JOBS_MAX = 8             # for single partitions, before the first answer
     RUNNING_BYTES_MAX = 4 << 20    # from which on further jobs wait
+    REFUSED_PAUSE_MS = 100         # before a refused commit goes again
 
 
 @cython.final
@@ -140,10 +142,24 @@ cdef class Round:
         if error is None and self.deadline is not None:
             self.note_progress(job.deadline)
         if error is not None and len(job.requests) == 1:
-            self.failures[(<Part>job.requests[0]).partition] = as_failure(error)
+            self.take_failure(job.requests[0], as_failure(error))
         else:
             for at in range(len(job.requests)):
                 self.take(job.requests[at], None if answers is None else answers[at])
+        self.send_more()
+
+    def take_failure(self, Part request, failure):
+        """A refused commit would leave its clients in doubt. So it goes again while they have time, unless
+        too few replicas are alive for its level."""
+        if self.step in (DECIDE, COMMIT) and failure.definite and self.deadline is not None and (
+                self.deadline.may_begin(self.roster, None) and self.roster.can_meet(
+                    self.roster.plans[request.partition], self.levels.write, True)):
+            self.roster.env.call_later(REFUSED_PAUSE_MS, partial(self.send_again, request))
+        else:
+            self.failures[request.partition] = failure
+
+    def send_again(self, Part request):
+        self.take(request, None)
         self.send_more()
 
     cdef int note_progress(self, Deadline of_job) except -1:

@@ -21,6 +21,7 @@ from resp_kv.routing.across.parts cimport (
     take_part, write_header, write_number, write_part)
 from resp_kv.routing.across.steps cimport run_step
 from resp_kv.routing.execute.context cimport CommandContext
+from resp_kv.routing.execute.forwarding cimport RoutedJob
 
 from cluster.bus.wire import BadFrame
 from cluster.errors import NeedsDisk, StoreError
@@ -43,7 +44,8 @@ cdef StepJob make_step_job(Roster roster, Step step, Header header, list request
     cdef Share share
     job.begin(None, [], 0, header.resp, None, levels)
     job.step, job.header, job.requests, job.queued = step, header, requests, []
-    job.is_transaction = job.needs_log = True
+    job.is_transaction = True
+    job.needs_log = step not in (READ, VALIDATE, WATCH)
     job.of_many = len(requests) > 1
     job.stored = [share.key for part in requests for share in part.shares if share.key]
     if step not in (CHECK, READ, VALIDATE, WATCH):
@@ -71,7 +73,7 @@ cdef class StepJob(Job):
 
     cpdef object run_for(self, CommandContext context, view):
         cdef bint releases = self.step in (DECIDE, COMMIT, ABORT)
-        if (<View>view).leader is None or (<View>view).leader.log.is_local:
+        if not is_ordered(view):
             raise StoreError(NO_LOG)
         self.wakeups = None                # only clients of whole databases wait at a leader
         context.reply, context.may_wait = ReplyBuffer.__new__(ReplyBuffer), False
@@ -99,6 +101,15 @@ cdef class StepJob(Job):
         for part in self.requests:
             write_part(out, part, fields_of_request(self.step))
         return out.start[:out.size]
+
+
+cdef bint is_ordered(View view) except -1:
+    """Return whether a run has its place in the log over all replicas. Where disks let no leader be elected,
+    a survey gives one to a step that only reads."""
+    if view.leader is not None:
+        return not view.leader.log.is_local
+    survey = None if view.execution is None else (<RoutedJob?>view.execution.task).survey
+    return survey is not None and not survey.election.log.is_local
 
 
 def decoded_step(router, command):

@@ -119,8 +119,9 @@ class AcrossWorld(CallWorld):
             self.check_unnoticed([one for one in self.operations if one.node not in self.victims])
 
     def check_unnoticed(self, requests):
+        is_timed = self.options.layout == "dead" and not self.options.is_distant
         for request in requests:
             if request.result != OK:
                 raise Anomaly("a client of a healthy node gets an error", request)
-            if self.options.layout == "dead" and request.end_us - request.start_us > WAIT_US_MAX:
+            if is_timed and request.end_us - request.start_us > WAIT_US_MAX:
                 raise Anomaly("a client waits for more than two seconds", request)

@@ -85,9 +85,9 @@ def check_after_own_hold(_, attempt):
 
 
 def hold_together(hold_all, attempt):
-    last, attempt.last = attempt.last, None
+    last, attempt.last = attempt.last, []
     is_held = yield from hold_all(attempt)
-    attempt.last = last
+    attempt.last = attempt.unchecked = last
     return is_held
 
 

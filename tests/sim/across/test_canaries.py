@@ -78,8 +78,8 @@ def under_watch(world, others, transaction="APPEND s0 v4; GET s1"):
 
 
 def come_and_gone(world):
-    world.send("DEL s1")
-    under_watch(world, ["APPEND s1 v6", "DEL s1", "GET s1; INCRBY n0 1"])
+    world.send("DEL s1", "WATCH s1", "APPEND s1 v6", "DEL s1", APPENDS, node=SENDER)
+    world.await_replies()
 
 
 sets_from_other = partial(sets_between_holds, early="s1", late="s0")

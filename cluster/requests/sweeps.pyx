@@ -222,7 +222,8 @@ cdef class Sweeps(Course):
         if request.result != OPEN:
             return self.requests.forget(request) if tally.over() else 0
         if request.answers.enough():
-            if not request.has_missed_command and (not tally.older or request.rounds):
+            is_final = request.rounds or request.state == INSISTING    # what is newer has come beside it
+            if not request.has_missed_command and (not tally.older or is_final):
                 return 0 if self.waits_for_leases(request) else self.finish(request, SUCCESS, None)
             if not may_restamp(request):
                 return self.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
@@ -281,7 +282,11 @@ cdef class Sweeps(Course):
         self.env.call_later(ms + 1, partial(self.look_again, request))
 
     def look_again(self, Sweep request):
-        if request.result == OPEN:
+        """The timer may be ahead of the clock of the leases."""
+        cdef uint64_t now_ms = self.env.steady_ms()
+        if request.result == OPEN and now_ms < request.wait_until_ms:
+            self.env.call_later(request.wait_until_ms - now_ms + 1, partial(self.look_again, request))
+        elif request.result == OPEN:
             self.judge(request)
 
     cdef object give_up(self, Request request):

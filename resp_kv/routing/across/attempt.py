@@ -8,8 +8,10 @@
 A plain SET may replace a mark at any time. But if all marks are still there after the last HOLD has been
 answered, they were all there at that instant, which is the attempt's place in the order of all commands.
 Partitions that one job holds after all others need no check, since its run is such an instant.
+At first, keys that are only read get no mark. The check compares their versions instead.
 
-All commands run at the time of the latest HOLD. If a watched key has expired by then, the attempt is aborted.
+All commands run at the time of the latest HOLD. If a watched or compared key has expired by then, the attempt
+is aborted.
 
 Only this node can ask the home to commit. So until it has, it may abort without asking anybody. Afterwards
 only the home's answer counts.
@@ -70,6 +72,8 @@ class Attempt(Group):
         self.unchecked: Collection[int] = ()
         self.home.partitions = [part.partition for part in self.others]
         self.joined.use_home(self.home.partition)
+        if not any(transaction.marks_reads for transaction in transactions):
+            self.joined.compare_reads()
         header.home = self.home.partition
 
     def choose_last(self) -> list[int]:
@@ -119,8 +123,11 @@ class Attempt(Group):
         if self.last and not (yield from self.hold([self.parts[partition] for partition in self.last])):
             return False
         failure = self.refusal_of_replies()
-        if failure is None and not self.joined.expired_meanwhile():
+        expired = self.joined.expired_meanwhile()
+        if failure is None and not expired:
             return True
+        for transaction in self.using(expired):
+            transaction.readings += 1
         yield from self.abort()
         if failure is not None:
             self.refuse(self.transactions, failure)

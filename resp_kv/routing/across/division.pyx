@@ -155,6 +155,15 @@ cdef class Joined:
         if b"" in self.shares:
             (<Part>self.parts[home]).shares.append(self.shares[b""])
 
+    def compare_reads(self):
+        """Leave the keys that are only read without marks."""
+        cdef Part part
+        cdef Share share
+        for part in self.parts.values():
+            for share in part.shares:
+                if share.key and not share.has_effects:
+                    part.compares_reads = True
+
     def use_time(self):
         for part in self.parts.values():
             (<Part>part).time_ms = self.time_ms

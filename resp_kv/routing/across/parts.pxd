@@ -63,13 +63,14 @@ cdef class Part:
     cdef public int state, verdict
     cdef public Py_ssize_t weight          # see bounds.pyx; 0 until a leader has looked at its keys
     cdef public bint only_removes          # no command of its attempt adds data, so a full disk may hold it
+    cdef public bint compares_reads        # keys that it only reads get no mark, and must keep their versions
     cdef public tuple limits               # under which its trial has run
     cdef public Header header
     cdef public list shares
     cdef public list partitions            # of a home: the others
     cdef public uint64_t time_ms           # at which its commands run
     cdef public uint64_t changes_ms        # from when on expiry makes an answer wrong, or 0
-    cdef public uint64_t since_hlc         # all writes that a READ has not seen are stamped from here on
+    cdef public uint64_t since_hlc         # all writes that a read has not seen are stamped from here on
 
 
 cdef Share new_share(bytes key, int db)

@@ -56,6 +56,7 @@ class Part:
     verdict: int
     weight: int
     only_removes: bool
+    compares_reads: bool
     header: Header
     shares: list[Share]
     partitions: list[int]

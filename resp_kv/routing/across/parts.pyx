@@ -8,8 +8,8 @@ A *lane* runs one attempt at a time, and has one record in each partition (clust
 Its next attempt has a greater number, and replaces that. A held part and the committed part of a home are
 *open*: they have no deadline. All others last as long as receipts do.
 
-    part    := state | only_removes | weight | verdict | fields | partition | [header] | [times]
-               | [count limit*] | count partition* | count share*
+    part    := state | only_removes | weight | verdict | fields | partition | compares_reads | [header]
+               | [times] | [count limit*] | count partition* | count share*
     header  := lane | number | age_hlc | began_ms | origin | home | resp
     times   := time_ms | changes_ms | since_hlc
     share   := [key:text db has_effects] [commands:text] [watch:text] [hlc actor annotation deadline_ms]
@@ -123,6 +123,7 @@ cdef int write_part(ReplyBuffer out, Part part, int fields) except -1:
     write_number(out, part.verdict)
     write_number(out, fields)
     write_number(out, part.partition)
+    write_number(out, part.compares_reads)
     if fields & HEADER:
         write_header(out, part.header)
     if fields & TIMES:
@@ -194,6 +195,7 @@ cdef Part take_part(Input* source, bint with_shares):
     part.verdict = take_small(source)
     cdef int fields = take_small(source)
     part.partition = take_small(source)
+    part.compares_reads = take_small(source) != 0
     if fields & HEADER:
         part.header = take_header(source)
     if fields & TIMES:

@@ -99,7 +99,7 @@ cdef class StepJob(Job):
         write_number(out, self.levels.read_timeout_ms)
         write_header(out, self.header)
         for part in self.requests:
-            write_part(out, part, fields_of_request(self.step))
+            write_part(out, part, fields_of_request(self.step, part))
         return out.start[:out.size]
 
 
@@ -150,10 +150,10 @@ cdef int check_request(Roster roster, list keyspaces, Part part, bint has_only_k
     return 0
 
 
-cdef int fields_of_request(Step step) noexcept:
+cdef int fields_of_request(Step step, Part request) noexcept:
     if step in (HOLD, HOLD_FIRST, READ):
         return NAMES | COMMANDS | WATCHES
-    return NAMES | TIMES | (VERSIONS if step == VALIDATE else 0)
+    return NAMES | TIMES | (VERSIONS if step == VALIDATE or (step == CHECK and request.compares_reads) else 0)
 
 
 cdef int fields_of_answer(Step step, Part answer) except -1:
@@ -163,7 +163,7 @@ cdef int fields_of_answer(Step step, Part answer) except -1:
         return HEADER | TIMES
     if step == WATCH:
         return WATCHES
-    return TIMES | REPLIES | (VERSIONS if step == READ else 0)
+    return TIMES | REPLIES | (VERSIONS if step == READ or answer.compares_reads else 0)
 
 
 cdef bytes encoded_answers(Step step, list answers):

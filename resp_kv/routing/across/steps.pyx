@@ -1,10 +1,10 @@
 """What each step of an attempt does in a partition. It is one run of a job, and so one entry of the log.
 
-    HOLD        compare the watched keys, run the commands on trial, mark all keys, and store the part. It
+    HOLD        compare the watched keys, run the commands on trial, mark the keys, and store the part. It
                 waits for the marks of younger attempts, and yields to older ones
     HOLD_FIRST  the same for an attempt that holds nothing yet, and so may wait for any other
-    CHECK       say whether all marks are still there
-    DECIDE      at the home: COMMIT if they are, else ABORT
+    CHECK       say whether all marks are still there, and compared keys still have their versions
+    DECIDE      at the home: COMMIT if so, else ABORT
     COMMIT      release the keys, and run the commands of those that still had their mark
     ABORT       release the keys. Where there is no part it stores one, which stops a late HOLD
     CLOSE       give a committed home its deadline
@@ -81,16 +81,14 @@ cdef class Run:
     cdef Part answer(self, Part request):
         if self.step == HOLD or self.step == HOLD_FIRST:
             return self.try_holding(request)
-        if self.step == CHECK:
-            return verdict_on(request, DONE if self.has_all_marks(request) else OVERWRITTEN)
+        if self.step == CHECK or self.step == VALIDATE:
+            return verdict_on(request, DONE if self.is_intact(request) else OVERWRITTEN)
         if self.step == DECIDE or self.step == COMMIT or self.step == ABORT:
             return self.finish(request)
         if self.step == CLOSE:
             return self.close(request)
         if self.step == INSPECT:
             return self.inspect(request)
-        if self.step == VALIDATE:
-            return verdict_on(request, DONE if self.has_all_versions(request) else OVERWRITTEN)
         return self.read(request) if self.step == READ else self.watch_keys(request)
 
     cdef int halt(self, str invariant) except -1:
@@ -99,6 +97,14 @@ cdef class Run:
     cdef bint has_room(self, Part part) except -1:
         plan = self.view.coordinator.roster.plans[part.partition]
         return self.view.coordinator.logs.full_disks.takes_additions(plan)
+
+    cdef bint is_compared(self, Part part, Share share) noexcept:
+        """Return whether a key has to keep its version, rather than a mark."""
+        return self.step in (READ, VALIDATE) or (part.compares_reads and not share.has_effects)
+
+    cdef list marked_keys(self, Part part):
+        cdef Share share
+        return [share.key for share in part.shares if share.key and not self.is_compared(part, share)]
 
     cdef tuple present_limits(self):
         if self.limits is None:
@@ -143,7 +149,10 @@ cdef class Run:
         if self.weight + self.context.reply.size > 2 * JOB_WEIGHT_MAX:
             return verdict_on(request, MUST_WAIT)
         self.replies_at = self.context.reply.size
-        answer.time_ms = self.view.clock.now_ms
+        answer.time_ms, answer.compares_reads = self.view.clock.now_ms, request.compares_reads
+        if self.step == READ or request.compares_reads:
+            answer.since_hlc = max(self.view.coordinator.replica.verified[request.partition],
+                                   answer.time_ms - <uint64_t>CLOCK_ERROR_MS << LOGICAL_BITS)
         for share in request.shares:
             seen = new_share(share.key, share.db)
             answer.shares.append(seen)
@@ -156,9 +165,9 @@ cdef class Run:
                 return verdict_on(request, CHANGED, share)
             self.add_weight(answer, weight_of_name(share.key) + sight.value_bytes)
             seen.version, seen.deadline_ms = sight.version, sight.deadline_ms
-            if self.step == READ and sight.has_expired_field:
+            if self.is_compared(request, share) and sight.has_expired_field:
                 sight.changes_ms = answer.time_ms + 1
-            if (self.step == READ or share.watch) and sight.changes_ms and (
+            if (self.is_compared(request, share) or share.watch) and sight.changes_ms and (
                     not 0 < answer.changes_ms < sight.changes_ms):
                 answer.changes_ms = sight.changes_ms
         return answer
@@ -214,22 +223,7 @@ cdef class Run:
         cdef Part answer = self.look(request)
         if answer.verdict == DONE:
             self.add_replies(request, answer)
-            answer.since_hlc = max(self.view.coordinator.replica.verified[request.partition],
-                                   answer.time_ms - <uint64_t>CLOCK_ERROR_MS << LOGICAL_BITS)
         return answer
-
-    cdef bint has_all_versions(self, Part request) except -1:
-        """A missing key may have come and gone, if a replica may have purged a tombstone since the READ."""
-        cdef uint64_t verified_hlc = self.view.coordinator.replica.verified[request.partition]
-        cdef Share share
-        cdef Sight sight
-        for share in request.shares:
-            if share.key:
-                look_at(self.view, share.key, &sight)
-                if not is_same_version(sight.version, share.version) or sight.lane or (
-                        verified_hlc > request.since_hlc and not sight.is_live):
-                    return False
-        return True
 
     cdef Part watch_keys(self, Part request):
         cdef Part answer = self.look(request)
@@ -292,7 +286,9 @@ cdef class Run:
             held.has_effects = share.has_effects
             held.commands = share.commands if share.has_effects else b""
             if share.key:
-                look_at(self.view, share.key, &sight)
+                look_at(self.view, share.key, &sight)      # so the entry logs a plain write that it has seen
+                if self.is_compared(request, share):
+                    continue
                 if sight.changes_ms or sight.has_timed_fields:     # it may have to be read again
                     held.commands = share.commands
                 if sight.is_collection and not sight.is_live:
@@ -315,14 +311,25 @@ cdef class Run:
         node.observers.last_field_expired(self.context, share.key[PREFIX_BYTES:])
         return True
 
-    cdef bint has_all_marks(self, Part part) except -1:
+    cdef bint is_intact(self, Part part) except -1:
+        """Return whether each key still has its mark, or the version that was read. A missing key may have
+        come and gone, if a replica may have purged a tombstone since then. One that has expired keeps its
+        version, but clients may have missed it before all marks were in place."""
+        cdef uint64_t verified_hlc = self.view.coordinator.replica.verified[part.partition]
         cdef Share share
         cdef Sight sight
+        if part.compares_reads and 0 < part.changes_ms <= self.view.clock.now_ms:
+            return False
         for share in part.shares:
-            if share.key:
-                look_at(self.view, share.key, &sight)
-                if not sight.is_marked or sight.lane != self.header.lane:
+            if not share.key:
+                continue
+            look_at(self.view, share.key, &sight)
+            if self.is_compared(part, share):
+                if not is_same_version(sight.version, share.version) or sight.lane or (
+                        verified_hlc > part.since_hlc and not sight.is_live):
                     return False
+            elif not sight.is_marked or sight.lane != self.header.lane:
+                return False
         return True
 
     # -- finishing ----------------------------------------------------------------------------
@@ -342,13 +349,13 @@ cdef class Run:
             before.verdict = NEEDS_KEYS
             return before
         if self.may_wait and len(before.shares) > 1 and self.has_room(before) and log_replacements_ahead(
-                self.view, [share.key for share in before.shares if share.key], self.header.lane):
+                self.view, self.marked_keys(before), self.header.lane):
             return verdict_on(request, MUST_WAIT)
         if before.limits != self.present_limits():
             self.limits = before.limits
             use_limits(self.context, self.limits)
         cdef Part part = new_part(request.partition, [])
-        cdef bint commits = self.step == COMMIT or (self.step == DECIDE and self.has_all_marks(before))
+        cdef bint commits = self.step == COMMIT or (self.step == DECIDE and self.is_intact(before))
         cdef Py_ssize_t reply_bytes = self.context.reply.size
         part.state = COMMITTED if commits else ABORTED
         part.partitions, part.time_ms = before.partitions, request.time_ms
@@ -386,9 +393,9 @@ cdef class Run:
             for share in held.shares:
                 ended = new_share(share.key, share.db)
                 part.shares.append(ended)
-                if share.key:
+                if share.key and not self.is_compared(held, share):
                     ended.replies = self.release(share, part.state == COMMITTED)
-                elif part.state == COMMITTED:
+                elif not share.key and part.state == COMMITTED:
                     ended.replies = run_commands(self.context, share, False)
         finally:
             self.view.clock.now_ms = now_ms
@@ -445,7 +452,7 @@ cdef class Run:
         cdef Part part = self.load(request.partition, self.header.lane, len(request.shares) != 0)
         cdef Share share
         cdef Sight sight
-        cdef set held = {share.key for share in part.shares} if part.state == HELD else set()
+        cdef set held = set(self.marked_keys(part)) if part.state == HELD else set()
         for share in request.shares:
             look_at(self.view, share.key, &sight)
             if sight.lane == self.header.lane and share.key not in held:

@@ -31,12 +31,17 @@ class Transaction:
     deadline: Any
     age_hlc: int
     is_alone: bool                         # it is joined with no other
-    readings: int = 0
-    overwritten: tuple[int, ...] = ()      # the partitions in which it has lost a mark, the latest first
+    readings: int = 0                      # that were outdated before they could count
+    overwritten: tuple[int, ...] = ()      # the partitions in which it has failed a check, the latest first
 
     @property
     def holds_keys(self) -> bool:
         return self.divided.has_effects or self.readings >= READINGS_MAX
+
+    @property
+    def marks_reads(self) -> bool:
+        """A mark is a write. So keys that are only read get one only after other clients have interfered."""
+        return bool(self.readings or self.overwritten)
 
     def answer(self, reply: bytes | None, error: Failure | None) -> None:
         then, self.then = self.then, None

@@ -90,19 +90,23 @@ CASES = {
     "no_check": (sets_from_other, NO_ORDER),
     "check_follows_own_hold": (sets_from_other, NO_ORDER),
     "read_key_is_not_checked": (partial(sets_from_other, transaction="APPEND s0 v4; GET s1"), NO_ORDER),
+    "read_key_of_home_is_not_checked": (
+        partial(sets_from_home, transaction="GET s0; APPEND s1 v5"), NO_ORDER),
     "home_is_not_checked": (sets_from_home, NO_ORDER),
     "last_home_is_held_early": (partial(sets_from_home, attempts=2), NO_ORDER),
     "one_read_only": (partial(sets_from_home, transaction="GET s0; GET s1"), NO_ORDER),
     "finish_runs_at_own_time": (partial(expiry_before, steps=[Step.COMMIT], transaction=APPENDS), NO_ORDER),
     "deadline_before_time_is_ignored": (
         partial(expiry_before, steps=FIRST_STEPS, transaction="GET s0; GET s1"), NO_ORDER),
+    "deadline_of_compared_key_is_ignored": (
+        partial(expiry_before, steps=FIRST_STEPS, transaction="APPEND s1 v5; GET s0"), NO_ORDER),
     "abort_after_decide": (unanswered_decision, NO_ORDER),
     "time_out_releases": (death_after_decision, NO_ORDER),
     "no_resolver": (death_after_decision, "keeps .*the mark of s1"),
     "no_sweeper": (death_after_decision, "keeps .*part 1"),
     "node_is_not_asked": (slow_decisions, "gets an error"),
     "younger_waits": (crossing_holds, "gets an error"),
-    "no_alias": (partial(under_watch, others=["GET s1; INCRBY n0 1"]), NO_ORDER),
+    "no_alias": (partial(under_watch, others=["SET s1 v6 NX; INCRBY n0 1"]), NO_ORDER),
     "alias_outlasts_write": (come_and_gone, NO_ORDER),
     "reader_ignores_watches": (
         partial(under_watch, others=["APPEND s1 v6"], transaction="GET s0; GET s1"), NO_ORDER),

@@ -6,6 +6,8 @@ from resp_kv.routing.across.parts import Step
 from tests.resp_kv.routing.across.between_steps import outcome
 from tests.resp_kv.routing.across.five_nodes import begin, five_nodes, multi, stop_before
 
+pytestmark = pytest.mark.usefixtures("marked_reads")
+
 PAIRS = [word for number in range(200) for word in (number, 1)]
 
 

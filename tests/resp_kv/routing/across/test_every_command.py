@@ -65,6 +65,7 @@ def should_wait(row, level, reply):
 @pytest.mark.parametrize(("level", "seed"), [
     pytest.param(level, seed, marks=() if seed == at < 2 else pytest.mark.long)
     for at, level in enumerate(LEVELS) for seed in range(15)])
+@pytest.mark.usefixtures("marked_reads")
 def test_on_a_held_key(level, seed):
     rows = [row for row in KEYED if row.name != "move"]        # see test_held_keys.py
     with five_nodes() as cluster:

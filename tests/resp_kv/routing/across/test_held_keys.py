@@ -6,6 +6,8 @@ from resp_kv.routing.across.parts import Step
 from resp_kv.routing.move import read_dot
 from tests.resp_kv.routing.across.five_nodes import begin, five_nodes, multi, stop_before
 
+pytestmark = pytest.mark.usefixtures("marked_reads")
+
 NODES = range(5)
 ENTRY = [[b"a", [[b"1-1", [b"f", b"x"]]]]]
 WAITS = [

@@ -10,6 +10,8 @@ from tests.resp_kv.routing.across.five_nodes import abort, begin, five_nodes, mu
 from tests.resp_kv.routing.across.twins import RawClient
 from tests.sim.costs.test_slow_log import address, at_all, causes, take_entries
 
+pytestmark = pytest.mark.usefixtures("both_reads")
+
 TRANSFER = multi("DECRBY a 3", "INCRBY b 3")
 
 

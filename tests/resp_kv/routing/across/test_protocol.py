@@ -6,6 +6,8 @@ from cluster.placement.keys import stored_key
 from resp_kv.routing.across.parts import Step
 from tests.resp_kv.routing.across.five_nodes import begin, five_nodes, multi, stop_before, stopping
 
+pytestmark = pytest.mark.usefixtures("both_reads")
+
 TRANSFER = multi("DECRBY a 3", "INCRBY b 3")
 
 

@@ -8,6 +8,8 @@ from resp_kv.routing.across.parts import Step
 from tests.resp_kv.routing.across.between_steps import outcome
 from tests.resp_kv.routing.across.five_nodes import five_nodes, multi, stop_before
 
+pytestmark = pytest.mark.usefixtures("marked_reads")
+
 KEY = stored_key(0, b"k")
 
 

@@ -15,6 +15,8 @@ from resp_kv.shell.dead_data.classifier import Classifier
 from tests.resp_kv.routing.across.five_nodes import five_nodes, multi, stop_before
 from tests.sim.stored import record_of, state_of
 
+pytestmark = pytest.mark.usefixtures("marked_reads")
+
 LIFE_MS = 500
 FIELDS = [f"f{number}" for number in range(200)]
 PAIRS = [word for field in FIELDS for word in (field, 1)]

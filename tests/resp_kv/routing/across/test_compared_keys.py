@@ -1,0 +1,70 @@
+"""Keys that a writing transaction only reads get no mark, and still have their place in its order."""
+
+import pytest
+
+from resp_kv.routing.across.parts import Step
+from tests.resp_kv.routing.across.between_steps import outcome
+from tests.resp_kv.routing.across.five_nodes import five_nodes, multi, stop_before
+
+
+def split(cluster, side, is_cut):
+    for one in side:
+        for other in set(range(5)) - set(side):
+            cluster.network.cut[one][other] = cluster.network.cut[other][one] = is_cut
+
+
+@pytest.mark.parametrize("reading", [multi("EXISTS k", "SET a 1"), [["WATCH", "k"], *multi("SET a 1")]])
+@pytest.mark.parametrize("before, write, read, wanted", [
+    ("PING", "SET k v", "GET k", b"v"),
+    ("PING", "HSET k f v", "HGET k f", b"v"),
+    ("PING", "INCR k", "GET k", b"1"),
+    ("SET k v", "EXPIRE k 999", "PERSIST k", 1),
+    ("SADD k m", "SET k v", "GET k", b"v"),
+])
+def test_reading_a_key_undoes_no_write_of_the_other_side_of_a_split(reading, before, write, read, wanted):
+    with five_nodes(repair_interval_ms=3000) as cluster:
+        leader, _, lone = cluster.replicas_of("k")
+        majority, minority = cluster.connect(leader), cluster.connect(lone)
+        majority.call(*before.split())
+        minority.call("KV.CONSISTENCY", "READ", "ONE", "WRITE", "ONE")
+        cluster.wait_ms(50)
+        split(cluster, [lone], True)
+        cluster.wait_ms(8000)
+        minority.call(*write.split())
+        cluster.wait_ms(10)
+        majority.pipeline(*reading)
+        split(cluster, [lone], False)
+        cluster.wait_ms(20_000)
+        assert majority.call("GET", "a") == b"1"
+        assert majority.call(*read.split()) == wanted
+
+
+@pytest.mark.parametrize("read, written", ["ab", "ba"])        # either may lie in the home
+def test_a_key_that_changes_before_the_check_is_read_again(read, written):
+    with five_nodes() as cluster:
+        client, other = cluster.connect(0), cluster.connect(1)
+        stop, replies = stop_before(cluster, Step.CHECK, client, multi(f"GET {read}", f"INCR {written}"))
+        assert other.call("INCR", read) == 1
+        assert outcome(cluster, stop, replies) == [b"1", 1]
+
+
+@pytest.mark.parametrize("read, written", ["ab", "ba"])
+def test_a_watched_key_that_comes_and_goes_before_the_check_ends_the_watch(read, written):
+    with five_nodes() as cluster:
+        client, other = cluster.connect(0), cluster.connect(1)
+        stop, replies = stop_before(cluster, Step.CHECK, client, [["WATCH", read], *multi(f"INCR {written}")])
+        other.call("SET", read, 1)
+        other.call("DEL", read)
+        assert outcome(cluster, stop, replies) is None
+        assert other.call("EXISTS", written) == 0
+
+
+@pytest.mark.parametrize("read, written", ["ab", "ba"])
+def test_a_watched_key_that_others_have_seen_expire_before_the_check_ends_the_watch(read, written):
+    with five_nodes() as cluster:
+        client, other = cluster.connect(0), cluster.connect(1)
+        client.call("SET", read, "lock", "PX", 200)
+        stop, replies = stop_before(cluster, Step.CHECK, client, [["WATCH", read], *multi(f"INCR {written}")])
+        cluster.wait_ms(300)
+        assert other.call("GET", read) is None
+        assert outcome(cluster, stop, replies) is None

@@ -7,7 +7,7 @@ Read records.py, steps.py, coordinator.py and resolver.py first. The headers of 
 what is assumed. Left out are elections, the fence, leases, moves, clocks that differ, relative deadlines,
 siblings, the merging of collections, stale replicas at lower levels, jobs that partitions share, the expiry
 of aliases, the renewal of watches, backups, full disks, scans, blocked clients and messages.
-The clients send a finite load, so the model finds deadlocks and endless retries, but no starvation.
+Most clients send a finite load, so the model finds deadlocks and endless retries, but little starvation.
 """
 
 import argparse

@@ -3,6 +3,7 @@
     hold all -> check all but the home -> decide at the home -> finish the others
 
 A committed attempt had all its marks at one instant, that of its last hold. That is its place in the order.
+Keys that it only reads or watches get no mark until a check has failed. They had their versions then.
 """
 
 from tests.model.across import steps
@@ -53,7 +54,16 @@ class Coordinator:
         is_home_last = self.restless is not None and not world.has("home_is_never_last")
         home = self.restless if is_home_last else world.random.choice(partitions_of(self.keys))
         return Attempt(self.node, self.node.take_lane(), next(world.numbers), world.now,
-                       self.commands, self.keys, home, is_home_last)
+                       self.commands, self.keys, home, is_home_last, self.keys_to_compare())
+
+    def keys_to_compare(self):
+        """A transaction that only reads comes here after its comparisons have failed."""
+        world = self.world
+        has_failed = self.failed_checks or any(command.is_read_only for command in self.commands)
+        if has_failed and not world.has("read_keys_are_never_marked"):
+            return []
+        return [key for key in self.keys
+                if all(command.verbs.get(key, "get") == "get" for command in self.commands)]
 
     def try_once(self, attempt):
         answers = yield from self.hold_all(attempt)
@@ -130,6 +140,7 @@ class Coordinator:
             return None
         world.counts["attempts committed"] += 1
         world.counts["commits with the home last"] += attempt.is_home_last
+        world.counts["commits with compared keys"] += bool(attempt.compared)
         world.counts["commits of joined transactions"] += len(self.commands) > 1
         return (yield from self.finish_others(attempt, home, trials))
 

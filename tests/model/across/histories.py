@@ -1,5 +1,6 @@
 """Random clients and faults, and what is demanded of their history."""
 
+from functools import partial
 from math import inf
 
 from tests.model.across import plain
@@ -62,6 +63,8 @@ class History:
                 world.spawn(process(partition))
         for key in self.scenario.hot_keys:
             world.spawn(self.hot_writer(key))
+        for loop in self.scenario.loops:
+            world.spawn(self.looping_client(loop))
         yield {at: self.client(self.nodes[at % len(self.nodes)]) for at in range(self.scenario.clients)}
         self.has_clients = False
         longest_pause = max(self.scenario.pauses) if world.fault_rate else 0
@@ -102,13 +105,21 @@ class History:
         while self.has_clients:
             yield from self.send({key: "set"}, plain.write_at_once)
 
+    def looping_client(self, loop):
+        while self.has_clients:
+            for verbs in loop:
+                is_get = list(verbs.values()) == ["get"]
+                yield from self.send(verbs, plain.quorum_get if is_get else partial(execute, self.nodes[-1]))
+
     def client(self, node):
         for _ in range(self.scenario.turns):
             keys = self.random.sample(self.keys, len(self.keys))
             spared = [key for key in keys if key in self.scenario.hot_keys][1:]
             keys = [key for key in keys if key not in spared]
             used = keys[:self.random.choice((1, 2, 2, 3))]
-            if self.random.random() < self.plain_share:
+            if self.scenario.only_transaction:
+                yield from self.send(self.scenario.only_transaction, partial(execute, node))
+            elif self.random.random() < self.plain_share:
                 yield from self.plain_commands(used)
             else:
                 yield from self.transaction(node, used, self.random.choice(keys))
@@ -122,19 +133,12 @@ class History:
             yield from self.send({key: verb}, routes[verb])
 
     def transaction(self, node, keys, key_to_watch):
-        def route(world, command):
-            if len(partitions_of(command.keys)) == 1:
-                return plain.logged(world, command)
-            if world.has("split_by_slot") and not command.watch:
-                return plain.split_by_partition(world, command)
-            return node.transact(command)
-
         watch = None
         if self.random.random() < self.watch_share:
             watch = yield from self.send({key_to_watch: "watch"}, plain.watch)
             yield self.random.choice((0, 0, 40))
         verbs = ("get",) if self.random.random() < self.scenario.read_only_share else self.scenario.verbs
-        yield from self.send({key: self.random.choice(verbs) for key in keys}, route, watch)
+        yield from self.send({key: self.random.choice(verbs) for key in keys}, partial(execute, node), watch)
 
     def send(self, verbs, route, watch=None):
         """Run a command, note its result for the checker, and return the command."""
@@ -154,6 +158,14 @@ class History:
             command.replies = replies_in(result, command)
         self.commands.append(command)
         return command
+
+
+def execute(node, world, command):
+    if len(partitions_of(command.keys)) == 1:
+        return plain.logged(world, command)
+    if world.has("split_by_slot") and not command.watch:
+        return plain.split_by_partition(world, command)
+    return node.transact(command)
 
 
 def replies_in(result, command):

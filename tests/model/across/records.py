@@ -57,6 +57,7 @@ class Attempt(NamedTuple):
     keys: list
     home: int
     is_home_last: bool
+    compared: list                      # the keys that get no mark, and have to keep their versions
 
     @property
     def age(self):
@@ -90,6 +91,7 @@ class Part:
     attempt: Attempt
     state: str
     before: dict = field(default_factory=dict)     # each key's real deadline, and its dot before the mark
+    seen: dict = field(default_factory=dict)       # the version of each compared key
     replies: dict = field(default_factory=dict)    # of the commands that the finish has run
     time: float | None = None           # the attempt's time, once it has committed
     expires: float = inf

@@ -3,6 +3,7 @@
 from typing import NamedTuple
 
 ALL_VERBS = ("push", "push", "push", "get", "get", "set", "del", "pop", "expire", "lend")
+READS_TWO = {0: "get", 1: "get", 2: "push"}
 
 
 class Scenario(NamedTuple):
@@ -16,6 +17,8 @@ class Scenario(NamedTuple):
     watch_shares: tuple = (0, 0.3)
     read_only_share: float = 0.15
     hot_keys: tuple = ()                # are SET all the time; a transaction has at most one of them
+    only_transaction: dict | None = None           # is sent in each turn, in place of random commands
+    loops: tuple = ()                   # one more client repeats each of these lists until the others end
     time_out: int = 600
     # The network
     distance: float = 0                 # one way, between any two nodes
@@ -48,6 +51,15 @@ SCENARIOS = {
     "flicker": Scenario(verbs=("set", "del", "del"), key_counts=(2,), plain_shares=(0,), watch_shares=(0,),
                         read_only_share=0.4, jitters=(1,), stalls=(0, 0, 0, 0, 0, 0, 40), purge_age=3,
                         time_out=3000),
+    "skew": Scenario(verbs=("get", "push"), key_counts=(2, 3), nodes=(4,), plain_shares=(0, 0.3),
+                     read_only_share=0, stalls=(0, 0, 0, 25), time_out=3000),
+    "absences": Scenario(clients=1, only_transaction=READS_TWO, key_counts=(3,), nodes=(2,), jitters=(1,),
+                         loops=([{0: "set", 1: "del"}, {0: "del", 1: "set"}],), purge_age=3,
+                         stalls=(0, 0, 0, 0, 40), time_out=3000),
+    "churn": Scenario(clients=1, turns=2, only_transaction=READS_TWO, distance=1, jitters=(1,), time_out=150,
+                      loops=([{0: "push"}, {0: "del"}], [{1: "push"}, {1: "del"}])),
+    "lapses": Scenario(verbs=("get", "lend"), key_counts=(2,), nodes=(4,), plain_shares=(0,), clients=1,
+                       read_only_share=0, jitters=(1,), lags=(0, 30), loops=([{0: "get"}, {1: "get"}],)),
     "crowd": Scenario(clients=6, turns=4, nodes=(2, 6), plain_shares=(0,), time_out=1500),
     "hot": Scenario(hot_keys=(0, 1), key_counts=(4,), nodes=(1, 2), turns=3, plain_shares=(0,), distance=1,
                     jitters=(1,)),

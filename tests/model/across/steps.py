@@ -15,17 +15,17 @@ from tests.model.across.records import (
     Trial,
 )
 from tests.model.across.values import MISSING, Value
-from tests.model.across.watches import objection
+from tests.model.across.watches import look_at, objection
 
 
 def hold(partition, attempt, waits_for_anybody=False):
-    """Mark the attempt's keys and return a Trial, or do nothing and return the reason."""
+    """Mark the keys or note their versions, and return a Trial. Or do nothing and return the reason."""
     world = partition.world
     if is_late(partition, attempt):
         world.counts["holds refused"] += 1
         return REFUSED
     keys = partition.own(attempt.keys)
-    if lanes := partition.read_marks(keys):
+    if lanes := partition.read_marks(keys_to_wait_for(partition, attempt)):
         ages = [part.attempt.age for lane in lanes if (part := partition.part_of(lane))]
         return DIE if min(ages, default=inf) < attempt.age and not waits_for_anybody else BUSY
     for command in attempt.commands:
@@ -36,7 +36,8 @@ def hold(partition, attempt, waits_for_anybody=False):
               for key in keys if needs_mark(partition, attempt, key)}
     partition.store({key: marked(partition, key, attempt.lane) for key in before})
     world.counts["parts overwritten"] += attempt.lane in partition.parts
-    partition.parts[attempt.lane] = Part(attempt, HELD, before)
+    seen = {key: look_at(partition, key) for key in partition.own(attempt.compared)}
+    partition.parts[attempt.lane] = Part(attempt, HELD, before, seen)
     return trial
 
 
@@ -44,11 +45,14 @@ def check(partition, attempt):
     part = own_part(partition, attempt)
     if part is None or part.state != HELD:
         return False
+    if not all(keeps_version(partition, attempt, key, seen) for key, seen in part.seen.items()):
+        partition.world.counts["comparisons failed"] += 1
+        return False
     return all(partition.mark_of(key) == attempt.lane for key in part.before)
 
 
 def decide(partition, attempt, time):
-    """Commit at the home, unless it has lost a mark that counts. To decide an abort is to finish the home."""
+    """Commit at the home, unless it fails a check that counts. To decide an abort is to finish the home."""
     is_intact = check(partition, attempt)
     if attempt.is_home_last and not partition.world.has("last_home_is_checked"):
         is_intact = True
@@ -116,6 +120,11 @@ def leave_void_part(partition, attempt):
 
 # -- holding keys
 
+def keys_to_wait_for(partition, attempt):
+    ignored = attempt.compared if partition.world.has("compared_key_may_be_held") else ()
+    return [key for key in partition.own(attempt.keys) if key not in ignored]
+
+
 def run_on_trial(partition, attempt, keys):
     world = partition.world
     replies = {}
@@ -131,6 +140,8 @@ def run_on_trial(partition, attempt, keys):
 
 
 def needs_mark(partition, attempt, key):
+    if key in attempt.compared:
+        return False
     if partition.world.has("missing_key_gets_no_mark"):
         return partition.live(key) != MISSING
     if partition.world.has("watched_key_gets_no_mark"):
@@ -147,13 +158,40 @@ def marked(partition, key, lane):
     return record
 
 
+# -- comparing keys
+
+def keeps_version(partition, attempt, key, seen):
+    """No alias counts here. An expiry does, since GETs may show it before they show the marks."""
+    world = partition.world
+    if skips_comparison(partition, attempt, key):
+        return True
+    if partition.read_marks([key]) and not world.has("compared_key_may_be_held"):
+        return world.has("comparison_passes_mark") and partition.records[key].stamp < seen.since
+    if partition.live(key) == MISSING:
+        if world.has("missing_key_has_one_version"):
+            return not seen.size
+        if partition.purge_line > seen.since and not world.has("comparison_ignores_purges"):
+            return False
+    current = look_at(partition, key)
+    return current.dot == seen.dot and (current.size == seen.size or world.has("comparison_ignores_expiry"))
+
+
+def skips_comparison(partition, attempt, key):
+    world = partition.world
+    if world.has("watched_key_is_compared_once"):
+        return not any(key in command.verbs for command in attempt.commands)
+    if world.has("part_without_marks_is_not_checked"):
+        return not own_part(partition, attempt).before
+    return world.has("home_does_not_compare" if partition.index == attempt.home else "check_does_not_compare")
+
+
 # -- finishing keys
 
 def finish_key(partition, part, key):
     world = partition.world
     record = partition.records[key]
     mark = partition.mark_of(key)
-    if key not in part.before:          # only a flaw leaves a key without a mark
+    if key not in part.before:          # only a flaw leaves a written key without a mark
         run_commands(partition, part, key, record.value)
     elif mark == part.attempt.lane or (mark and world.has("finish_takes_any_mark")):
         deadline, dot_before = part.before[key]

@@ -26,6 +26,13 @@ def test_a_transaction_has_one_time(first, second):
     assert has_order(history) == (first == second)
 
 
+@pytest.mark.parametrize("first, second, is_right", [((), (1,), True), ((2,), (), True), ((), (), False)])
+def test_write_skew_has_no_order(first, second, is_right):
+    history = [command(1, {0: "get", 1: "set"}, {0: first, 1: None}, ticks=9),
+               command(2, {0: "set", 1: "get"}, {0: None, 1: second}, ticks=9)]
+    assert has_order(history) == is_right
+
+
 @pytest.mark.parametrize("is_nil", [False, True])
 @pytest.mark.parametrize("is_changed", [False, True])
 def test_exec_answers_nil_exactly_if_a_key_came_and_went(is_changed, is_nil):

@@ -216,4 +216,4 @@ def kind_of(transaction: Transaction) -> object:
     """Return what is equal for the transactions that may be joined."""
     if transaction.is_alone:
         return transaction
-    return transaction.holds_keys, transaction.job.resp, transaction.overwritten
+    return transaction.holds_keys, transaction.marks_reads, transaction.job.resp, transaction.overwritten

@@ -8,7 +8,10 @@ import pytest
 from cluster.placement.cluster_version import NEWEST
 from engine import Engine
 from resp_kv.cli.backups.target import Target
+from resp_kv.shell.cluster.unsynced import boot_id
+from resp_kv.shell.storage.own_files import UNSYNCED_FILE
 from tests.e2e.cluster import FEW_PARTITIONS, SMALL
+from tests.e2e.damage.rig import await_refill
 from tests.e2e.released.contents import differences, live_keys
 from tests.e2e.released.patches import DOCUMENTS, PATCHED_KEYS, format_of, has_patch_of
 from tests.e2e.released.release import (
@@ -38,11 +41,17 @@ OPTIONS = (*SMALL, "--hint-window", str(2**31 - 1))        # the hints of a fixt
 
 
 def unpack(release, name, folder):
-    """Return the fixture's expected replies."""
+    """Return the fixture's expected replies. Its killed nodes count as killed since this machine's boot."""
     with tarfile.open(RECORDED / release / f"{name}.tar.xz") as tar:
         tar.extraction_filter = getattr(tarfile, "data_filter", None)        # from Python 3.11.4 on
         tar.extractall(folder)
+    note_boot(folder, boot_id())
     return json.loads((folder / "expected.json").read_text())
+
+
+def note_boot(folder, boot):
+    for path in folder.glob(f"node*/data/{UNSYNCED_FILE}"):
+        path.write_bytes(boot)
 
 
 def stopped_cluster(folder, name):
@@ -117,6 +126,20 @@ def test_a_single_node_becomes_a_standalone_cluster(release, tmp_path):
         assert {row["whole"] for row in maps(cluster[1].link(), "KV.LEADERS")} == {"yes"}
         assert_whole(cluster[1], expected["end"])
         assert_takes_writes(cluster[2])
+
+
+@pytest.mark.slow
+def test_a_killed_cluster_opens_whole_after_a_reboot(tmp_path):
+    expected = unpack(RELEASES[-1], "three-nodes", tmp_path)
+    note_boot(tmp_path, b"another boot")
+    with stopped_cluster(tmp_path, "three-nodes") as cluster:
+        cluster.mend()
+        assert "the machine went down" in cluster[0].log
+        for node in cluster.nodes:
+            await_refill(node)
+        wait_for_unfinished(cluster[0], expected)
+        assert_whole(cluster[0], expected["end"])
+        assert_takes_writes(cluster[1])
 
 
 @pytest.mark.parametrize(("release", "name"), CLUSTERS)

@@ -6,6 +6,8 @@ from resp_kv.routing.across.parts import Step
 from tests.resp_kv.routing.across.between_steps import outcome
 from tests.resp_kv.routing.across.five_nodes import five_nodes, multi, stop_before
 
+PAIRS = [number // 2 for number in range(400)]
+
 
 def split(cluster, side, is_cut):
     for one in side:
@@ -68,3 +70,22 @@ def test_a_watched_key_that_others_have_seen_expire_before_the_check_ends_the_wa
         cluster.wait_ms(300)
         assert other.call("GET", read) is None
         assert outcome(cluster, stop, replies) is None
+
+
+@pytest.mark.parametrize("create, change, read", [
+    (["HSET", *PAIRS], "HSET b 1 x", "HGET b 1"),
+    (["HSET", *PAIRS], "HEXPIRE b 999 FIELDS 1 1", "HEXPIRETIME b FIELDS 1 1"),
+    (["SADD", *PAIRS], "SREM b 1", "SISMEMBER b 1"),
+    (["ZADD", *PAIRS], "ZINCRBY b 1 1", "ZSCORE b 1"),
+    (["RPUSH", *PAIRS], "LSET b 1 x", "LINDEX b 1"),
+    (["XADD", "1-1", "f", 1], "XGROUP CREATE b g 0", "XINFO GROUPS b"),
+    (["JSON.SET", "$", str(PAIRS)], "JSON.SET b $[1] 7", "JSON.GET b $[1]"),
+])
+def test_a_change_inside_a_large_value_fails_the_check(create, change, read):
+    with five_nodes() as cluster:
+        client, other = cluster.connect(0), cluster.connect(1)
+        client.call(create[0], "b", *create[1:])
+        before = other.call(*read.split())
+        stop, replies = stop_before(cluster, Step.CHECK, client, multi("INCR a", read))
+        other.call(*change.split())
+        assert outcome(cluster, stop, replies) == [1, other.call(*read.split())] != [1, before]

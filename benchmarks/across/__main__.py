@@ -24,6 +24,7 @@ from benchmarks.across.measure import (
     three_nodes,
     two_clusters,
 )
+from benchmarks.cluster.stores import NODES
 from benchmarks.families.generator import Generator
 from benchmarks.memory.cases import peak_mb
 
@@ -40,7 +41,7 @@ def main() -> None:
     options = parse_options()
     is_missed = False
     with TemporaryDirectory() as folder:
-        settings = Settings(Generator(Path(folder)), options.rounds, options.seconds)
+        settings = Settings(Generator(Path(folder)), options.rounds, options.seconds, options.client_nodes)
         for line in report(options.only, settings):
             print(line, flush=True)
             is_missed |= MISSED in line
@@ -53,6 +54,8 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--rounds", type=int, default=5, help="turns of each database")
     parser.add_argument("--short", dest="rounds", action="store_const", const=1, help="one round, roughly")
     parser.add_argument("--seconds", type=float, default=0.3, help="of one turn")
+    parser.add_argument("--one-node", dest="client_nodes", action="store_const", const=1, default=NODES,
+                        help="measure the CPU with all clients at one node, instead of at each in turn")
     options = parser.parse_args()
     if options.rounds < 1 or options.seconds <= 0:
         parser.error("--rounds and --seconds must be above 0")

@@ -15,6 +15,7 @@ from tests.e2e.two_servers import free_port
 
 SPREAD, WHOLE = 0, 1
 CLIENTS = 50
+AFFINITY_S = 2                         # of load at one node, so that the leaders move there
 
 Case = tuple[Load, int]                # with its database
 Clusters = dict[int, list[Server]]     # by database
@@ -24,6 +25,7 @@ class Settings(NamedTuple):
     generator: Generator
     rounds: int
     seconds: float             # of one turn
+    client_nodes: int = NODES  # how many nodes get the transactions whose CPU is measured
 
 
 class Cost(NamedTuple):
@@ -53,8 +55,8 @@ def two_clusters(*directives: str) -> Iterator[Clusters]:
 
 def costs_of(cases: Sequence[Case], clusters: Clusters, settings: Settings) -> list[Cost]:
     """Return the medians of the cases, which take turns. Raises RuntimeError for an error reply."""
-    turns = [Turns(case, clusters, settings.generator) for case in cases]
-    counts = {turn: turn.warm_up(settings.seconds / NODES) for turn in turns}
+    turns = [Turns(case, clusters, settings) for case in cases]
+    counts = {turn: turn.warm_up(settings.seconds / settings.client_nodes) for turn in turns}
     settle([*clusters[SPREAD], *clusters[WHOLE]], ROW_QUIET_S)
     samples: dict[Turns, list[Cost]] = {turn: [] for turn in turns}
     for number in range(settings.rounds):
@@ -64,28 +66,31 @@ def costs_of(cases: Sequence[Case], clusters: Clusters, settings: Settings) -> l
 
 
 class Turns:
-    """One case. Each node gets as many transactions, since a whole database is cheaper at its leader."""
+    """One case. The clients' nodes get equally many transactions, since they are cheaper at a leader."""
 
-    def __init__(self, case: Case, clusters: Clusters, generator: Generator) -> None:
+    def __init__(self, case: Case, clusters: Clusters, settings: Settings) -> None:
         self.load, self.database = case
         self.nodes = clusters[self.database]
-        self.generator = generator
+        self.client_nodes = self.nodes[:settings.client_nodes]
+        self.generator = settings.generator
         self.sent = 0
 
     def warm_up(self, seconds: float) -> int:
         """Store the keys and have their leaders elected. Return how many transactions take `seconds`."""
         self.send(self.load.setup, self.nodes[0], c=10, n=self.load.groups)
         self.send(self.load.transaction, self.nodes[0], c=CLIENTS, n=self.load.groups // 10 + 1)
+        if len(self.client_nodes) == 1:
+            self.send(self.load.transaction, self.nodes[0], c=self.load.clients, t=AFFINITY_S)
         results = [self.send(self.load.transaction, node, c=self.load.clients, t=seconds)
-                   for node in self.nodes]
+                   for node in self.client_nodes]
         return statistics.median_low(result.operations for result in results)
 
     def measure(self, count: int) -> Cost:
         before_s = self.cpu_seconds()
         seconds = sum(self.send(self.load.transaction, node, c=self.load.clients, n=count).seconds
-                      for node in self.nodes)
+                      for node in self.client_nodes)
         settle(self.nodes, TURN_QUIET_S)
-        total = count * len(self.nodes)
+        total = count * len(self.client_nodes)
         return Cost((self.cpu_seconds() - before_s) * 1e6 / total, total / seconds)
 
     def cpu_seconds(self) -> float:

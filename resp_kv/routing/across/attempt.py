@@ -7,7 +7,7 @@
 
 A plain SET may replace a mark at any time. But if all marks are still there after the last HOLD has been
 answered, they were all there at that instant, which is the attempt's place in the order of all commands.
-Partitions that one job holds after all others need no check, since its run is such an instant.
+A key that is held alone after all others needs no check, since that run is such an instant.
 At first, keys that are only read get no mark. The check compares their versions instead.
 
 All commands run at the time of the latest HOLD. If a watched or compared key has expired by then, the attempt
@@ -31,6 +31,7 @@ from resp_kv.routing.across.transaction import Group, Steps, Transaction, as_dou
 
 log = logging.getLogger(__name__)
 
+FAILED_CHECKS_MAX = 3
 MAY_COMMIT = "the transaction may still take effect"
 HAS_COMMITTED = "the transaction is committed, and may still take effect in some partitions"
 NO_RECORD = Failure("TIMEOUT a partition has no record of the replies")
@@ -138,7 +139,7 @@ class Attempt(Group):
         yield (holds := self.new_round(Step.HOLD_FIRST if is_first else Step.HOLD, parts))
         if not (holds.failures or holds.objections):
             self.held += holds.answers
-            if holds.jobs == 1 and (parts[0].partition in self.last or not self.others):
+            if holds.jobs == 1 and parts[0].partition in self.last and self.may_skip_check(parts):
                 self.unchecked = holds.answers.keys()
             self.joined.take_looks(holds.answers)
             return True
@@ -151,6 +152,14 @@ class Attempt(Group):
         if not holds.failures and (self.first is not None or self.last):
             yield from self.wait_for_older(holds)
         return False
+
+    def may_skip_check(self, last: list[Part]) -> bool:
+        """Marks show only when their entry is committed. Until then a client could overwrite one key of the
+        last job, and GET the old value of another. A transaction of one slot allows that, too, and one across
+        slots does so rather than starve."""
+        shares = [share for part in last for share in part.shares if share.key]
+        return (len(shares) == 1 or not any(share.has_effects for share in shares)
+                or self.transactions[0].failed_checks >= FAILED_CHECKS_MAX)
 
     def refuse(self, transactions: list[Transaction], failure: Failure) -> None:
         """One that only reads needs no disk that takes writes, and so goes back to reading."""
@@ -177,15 +186,17 @@ class Attempt(Group):
         self.held = [partition for partition in self.held if partition not in checks.failures]
         self.unheard += checks.failures
         yield from self.abort()
-        for answer in checks.objections:
-            self.note_overwritten(answer.partition)
+        self.note_overwritten([answer.partition for answer in checks.objections])
         self.heed(checks)
         return False
 
-    def note_overwritten(self, partition: int) -> None:
-        for transaction in self.using([partition]):
-            transaction.is_alone |= bool(transaction.overwritten)
-            transaction.overwritten = tuple(dict.fromkeys((partition, *transaction.overwritten)))
+    def note_overwritten(self, partitions: list[int]) -> None:
+        for transaction in self.using(partitions):
+            transaction.failed_checks += 1
+        for partition in partitions:
+            for transaction in self.using([partition]):
+                transaction.is_alone |= bool(transaction.overwritten)
+                transaction.overwritten = tuple(dict.fromkeys((partition, *transaction.overwritten)))
 
     def abort(self) -> Steps:
         """Nobody waits for a partition that has just failed."""
@@ -209,7 +220,7 @@ class Attempt(Group):
             self.held.remove(self.home.partition)
             yield from self.abort()
             if answer.verdict == Verdict.DONE:
-                self.note_overwritten(self.home.partition)
+                self.note_overwritten([self.home.partition])
         else:
             self.enter(Phase.IN_DOUBT)
             failure = as_doubt(decision.failures.get(self.home.partition, NO_RECORD), MAY_COMMIT)

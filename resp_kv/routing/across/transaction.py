@@ -32,6 +32,7 @@ class Transaction:
     age_hlc: int
     is_alone: bool                         # it is joined with no other
     readings: int = 0                      # that were outdated before they could count
+    failed_checks: int = 0
     overwritten: tuple[int, ...] = ()      # the partitions in which it has failed a check, the latest first
 
     @property
@@ -41,7 +42,7 @@ class Transaction:
     @property
     def marks_reads(self) -> bool:
         """A mark is a write. So keys that are only read get one only after other clients have interfered."""
-        return bool(self.readings or self.overwritten)
+        return bool(self.readings or self.failed_checks)
 
     def answer(self, reply: bytes | None, error: Failure | None) -> None:
         then, self.then = self.then, None

@@ -12,6 +12,9 @@ unchanged gets an *alias* (storage/hidden_keys.pxd), which says that all its ver
 
     alias := first version | last version             version := hlc u64 | actor u64 | annotation u64
 
+A placeholder may stand where a tombstone was purged. So for a missing key, a first version without an actor
+says only that nothing was written from its timestamp on, which was the leader's line (repair/watermarks.py).
+
 All functions need a View that `passes_marks`, and may raise NeedsDisk.
 """
 
@@ -291,7 +294,7 @@ def context_past_marks(keyspace, bytes name, bytes text):
         return text
     hlc, actor, _ = first_name_of(keyspace.view, (<KeyspaceView>keyspace).stored(name),
                                   (only.hlc, only.actor, only.annotation))
-    return bytes(join(context, state.seen)) if not hlc or context.covers(hlc, actor) else text
+    return bytes(join(context, state.seen)) if not actor or context.covers(hlc, actor) else text
 
 
 cdef inline bytes alias_key(bytes key):

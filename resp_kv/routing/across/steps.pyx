@@ -278,6 +278,7 @@ cdef class Run:
         return 0
 
     cdef int hold(self, Part request, Part answer) except -1:
+        cdef uint64_t line_hlc = self.view.coordinator.replica.lines[request.partition]
         cdef Share share, held
         cdef Sight sight
         cdef Py_ssize_t at
@@ -291,6 +292,8 @@ cdef class Run:
                     continue
                 if sight.changes_ms or sight.has_timed_fields:     # it may have to be read again
                     held.commands = share.commands
+                if not sight.is_live and sight.version.hlc < line_hlc:
+                    held.version = VersionName(line_hlc, 0, 0)
                 if sight.is_collection and not sight.is_live:
                     self.view.stamp()
                     self.purge_hash(share)

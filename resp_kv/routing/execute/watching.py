@@ -92,11 +92,9 @@ def was_only_held(node: Any, keyspace: Any, key: bytes, seen: Dot | Missing | No
     stored, written = stored_key(keyspace.database, key), written_dot(keyspace, key)
     if seen is None or written is None or keyspace.exists(key) == isinstance(seen, Missing):
         return False
-    if isinstance(seen, Missing):          # a placeholder may stand where a tombstone was purged
-        coordinator = node.router.coordinator
-        verified_hlc = coordinator.repairer.marks.verified(coordinator.roster.plan_for(stored).partition)
-        return verified_hlc <= seen.since_hlc and (
-            first_name_of(keyspace.view, stored, written) <= (seen.dot or CHANGED)[:3])
+    if isinstance(seen, Missing):
+        hlc, actor, _ = first = first_name_of(keyspace.view, stored, written)
+        return first <= (seen.dot or CHANGED)[:3] if actor else hlc <= seen.since_hlc
     if keyspace.type(key) == "string":     # a mark changes only its annotation
         return seen[:2] == written[:2] and (
             first_name_of(keyspace.view, stored, written) <= seen[:3] <= written)

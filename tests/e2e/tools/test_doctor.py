@@ -71,7 +71,8 @@ def test_a_certificate_that_expires_soon(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize("mode", ["--no-standalone", "--standalone"])
 def test_the_quick_start_with_users_and_levels_in_any_order(tmp_path, mode):
-    with LocalCluster(tmp_path, "--sentinel", mode, "--set", "cluster-partitions 8") as cluster:
+    sentinels = "--sentinel", "--set", f"sentinel-port {free_port(3)}"
+    with LocalCluster(tmp_path, *sentinels, mode, "--set", "cluster-partitions 8") as cluster:
         eventually(lambda: run("status", "--at", f"127.0.0.1:{cluster.port}")[0] == 0)
         for number, step in (1, 1), (2, -1), (3, 1):
             client = cluster.client(number)

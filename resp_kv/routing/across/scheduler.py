@@ -199,9 +199,11 @@ class Scheduler:
         self.depart_soon()
 
     def note_progress(self, party: Party) -> None:
-        """Those that have waited for its keys are in a queue that moves."""
-        for transaction in self.waiting:
-            if not party.keys.keys().isdisjoint(transaction.divided.keys):
+        """Those that have waited for its keys are in a queue that moves, and so are those behind them."""
+        moving = set(party.keys) if self.waiting else set()
+        for transaction in sorted(self.waiting, key=age_of):
+            if not moving.isdisjoint(transaction.divided.keys):
+                moving.update(transaction.divided.keys)
                 self.renew(transaction)
 
     def renew(self, transaction: Transaction) -> None:

@@ -34,6 +34,11 @@ def test_a_distant_reader_outlasts_its_first_deadline_while_others_commit(search
         for one in world.operations)), first=543)
 
 
+@pytest.mark.slow
+def test_a_distant_transaction_keeps_waiting_behind_one_that_waits_itself():
+    assert not passed(across(21356)).failed
+
+
 @pytest.mark.long
 @pytest.mark.timeout(3600)
 def test_many_histories_are():

@@ -31,7 +31,7 @@ cdef class Environment:
 
     cdef bint send_soon(self, int member, bytes frame) except -1:
         """The same for a frame that no client waits for: it may wait some milliseconds for the next one."""
-        return self.send(member, frame)
+        return self.broken_invariant is None and self.send_frame_soon(member, frame)
 
     cdef int answer(self, object link, bytes frame) except -1:
         """Nothing happens if the connection is gone."""
@@ -127,6 +127,9 @@ cdef class Environment:
 
     def send_frame(self, member, frame):
         raise NotImplementedError
+
+    def send_frame_soon(self, member, frame):
+        return self.send_frame(member, frame)
 
     def answer_frame(self, link, frame):
         raise NotImplementedError

@@ -41,6 +41,7 @@ from cluster.quorum.need cimport bits
 from cluster.quorum.tally cimport Tally
 from cluster.requests.coordinator cimport Coordinator
 from cluster.requests.request cimport Sink
+from cluster.requests.spares cimport Spares
 from cluster.requests.write cimport LOGGED_STAMP, PERHAPS_STORED
 from cluster.storage.flush_records cimport flushed_database, is_flush_key
 from cluster.versions.row cimport Row
@@ -455,7 +456,7 @@ cdef class Entry(Course):
         if request.tally.open & bit:
             request.tally.lose(bit)
             if self.is_applying() and not request.is_blocked():
-                leader.writes.send_to(request, bit, False)
+                leader.writes.send_to(request, bit)
         self.judge(request)
         if status == HIGHER_TERM and leader.term == self.head.term:
             leader.drain()                 # only a new term brings this follower back
@@ -698,7 +699,7 @@ cdef int send(list entries, bytes body) except -1:
         asked |= roster.is_responsive(plan.members[position]) << position
     if not first.need.met(asked & ~mine | first.counted):
         asked = first.voters
-    cdef int urgent = urgent_follower(entries, asked & plan.near & ~mine)
+    cdef uint32_t urgent = urgent_follower(entries, asked & ~mine)
     asked &= first.voters & ~mine
     for position in range(plan.count):
         if asked >> position & 1 and first.need.met(first.counted | 1 << position):
@@ -714,10 +715,10 @@ cdef int send(list entries, bytes body) except -1:
     return 0
 
 
-cdef int ask_to_log(list entries, bytes frame, uint32_t positions, int urgent) except -1:
+cdef int ask_to_log(list entries, bytes frame, uint32_t positions, uint32_t urgent) except -1:
     """Send the frame of entries to followers, by their positions in the plan of the first."""
     cdef Entry entry, first = entries[0]
-    cdef uint32_t later = 0 if urgent < 0 else positions & ~(1 << urgent), bit
+    cdef uint32_t later = positions & ~urgent if urgent else 0, bit
     cdef uint32_t sent = ask_replicas(first.leader.roster, first.plan, positions & ~later, frame, False)
     cdef int position
     if later:
@@ -731,27 +732,35 @@ cdef int ask_to_log(list entries, bytes frame, uint32_t positions, int urgent) e
     return 0
 
 
-cdef int urgent_follower(list entries, uint32_t followers) except -2:
-    """Return the position of one of the `followers` that is enough for entries with several versions, or -1.
+cdef uint32_t urgent_follower(list entries, uint32_t followers) except? 0:
+    """Return the one of the `followers` that gets entries at once (requests/spares.pyx), or 0 if all do.
 
-    More such entries will follow, so the frames for the other followers may wait for those. The node whose
-    commands came last is preferred, since it is awake anyway."""
+    Entries with several versions stay with one follower, which then has no backlog to work through first.
+    That is the node whose commands came last, since it is awake anyway."""
     cdef Entry entry, first = entries[0]
-    cdef Writes writes = first.leader.writes
-    cdef int position, found = -1, origin = first.plan.position(writes.roster.last_origin)
-    if len(entries) + len(first.changes) <= 2 or first.level != first.leader.level or (
-            first.began_ms < writes.roster.handover_ms):               # the former holder has to hear of it
-        return -1
+    cdef Plan plan = first.plan
+    cdef Roster roster = first.leader.roster
+    cdef Spares spares = first.leader.writes.spares
+    cdef uint32_t readers = spares.readers(plan)
+    cdef int position, origin = plan.position(roster.last_origin)
+    cdef bint is_lone = len(entries) + len(first.changes) <= 2, is_frequent = spares.count_write()
+    if is_lone and not (is_frequent and first.size and not roster.defaults.wait_for_sync):
+        return 0
+    if first.level != first.leader.level or first.began_ms < roster.handover_ms or bits(readers) > 1:
+        return 0
     for entry in entries:
-        if writes.leases.given[entry.plan.partition].shared_ms:    # all who read alone have to hear of it
-            return -1
-    followers &= ~writes.roster.demoted[first.plan.partition]
-    for position in range(first.plan.count):
-        if followers >> position & 1 and (found < 0 or position == origin) and (
-                first.need.met(first.counted | 1 << position)) and not writes.roster.silence.is_silent(
-                    first.plan.members[position], writes.env.monotonic_ms):
-            found = position
-    return found
+        if entry is not first and spares.readers(entry.plan):
+            return 0
+    followers = spares.candidates(plan, followers & (readers or plan.everywhere))
+    for position in range(plan.count):
+        if not first.need.met(first.counted | 1 << position):
+            followers &= ~(1 << position)
+    if is_lone:
+        first.request.urgent = spares.next_urgent(plan, followers)
+        return first.request.urgent
+    if origin >= 0 and followers >> origin & 1:
+        return 1 << origin
+    return followers & (~followers + 1)
 
 
 cdef int ask_to_apply(Entry entry, uint32_t positions, bytes body) except -1:
@@ -776,7 +785,7 @@ cdef int send_body(Entry entry, int position) except -1:
         entry.leader.whole_outside_until_ms = end_of_whole_ms(entry, position)
     request.tally.lose(bit)
     if not request.is_blocked():
-        entry.leader.writes.send_to(request, bit, False)
+        entry.leader.writes.send_to(request, bit)
     return entry.judge(request)
 
 

@@ -59,7 +59,10 @@ cdef struct Held:              # by this node, of one partition, from each of it
     Promises beside            # for reading only, beside the holder
     bint shares                # that is what it asks for
     uint32_t length_ms         # of the leases and intents that it asks for (lengths.py); 0: LEASE_MS
-    uint32_t reads, writes     # of late: what was read here, and what this replica has stored
+    uint32_t reads, writes     # since the last renewal: what was read here, and stored for other nodes
+    uint32_t earlier_reads     # they fade within a second
+    float debt                 # see demand.pyx
+    bint is_mostly_written     # the debt has been at its limit, and not been paid since
 
 
 cdef class Leases:
@@ -87,10 +90,12 @@ cdef class Leases:
     cdef readonly uint64_t distant_ms      # until then it asks for all leases that need distant replicas
     cdef uint32_t unasked_reads            # since the last renewal: those that a new request would serve
     cdef int uses_marks                    # for so many more renewals, marks are worth prefetching
-    cdef uint64_t seen_writes              # the replica's count of them at the last renewal
+    cdef uint64_t written_ms               # the last renewal before which another node had written here
+    cdef uint32_t own_breadth              # the partitions in use of late that this node coordinates
+    cdef uint32_t other_breadth            # and the other ones that were read here
     cdef uint64_t[MEMBERS_MAX] barred_ms   # until then a member gets no lease for reads
-    cdef public uint32_t reads_a_write     # so many more are read at a node that shares a lease ...
-    cdef public uint32_t reads_min         # ... and these at least, within a second
+    cdef public float reads_a_write        # so many reads pay for a write that waits for a shared lease
+    cdef public uint32_t reads_min         # within a second, for one partition to be shared by itself
     cdef readonly uint64_t reads, marked
     cdef public uint64_t waits
     cdef set doubted                       # keys of which others have shown something that was not known here
@@ -123,12 +128,10 @@ cdef class Leases:
     cdef int mark_written(self, Plan plan, const Frame* frame) except -1
     cdef int take(self, Promises* promises, int position, uint32_t number, uint64_t until_ms,
                   uint64_t hlc) noexcept
-    cdef bint is_worth_sharing(self, Plan plan) noexcept
     cdef int drop(self, int partition) noexcept
     cdef int begin_anew(self, Promises* promises) noexcept
     cdef int bar(self, Plan plan, uint32_t silent) noexcept
     cdef int tick(self) except -1
-    cdef int let_counts_fade(self) except -1
     cdef int grant_own(self, Plan plan, uint64_t now_ms) except -1
     cdef int receive(self, int member, object link, const Frame* frame) except -1
     cdef int receive_request(self, int member, object link, const Frame* frame) except -1

@@ -18,8 +18,8 @@ That is about what is acknowledged from then on. Of what was before, the holder 
 
 and reads each other key from a quorum, once.
 
-Where hardly anything is written the other replicas *share* that: they are promised the same, and named as
-well, so a client reads at whichever node it is connected to. Then a write counts when all have heard of it.
+Other replicas that are read enough *share* that (demand.pyx): they are promised the same, and named as well,
+so a client reads at whichever node it is connected to. Then a write counts when all have heard of it.
 
 So nobody waits for the holder unless it is silent: then writes of its partitions wait until its lease is
 over, and whoever waits has it not renewed. A replica that has just started has forgotten what it promised,
@@ -40,6 +40,7 @@ Sources: Gray and Cheriton, "Leases", 1989; Moraru et al., "Paxos Quorum Leases"
 from cluster.bus.headers cimport LeaseHeader, take_header
 from cluster.bus.roster cimport has_local_log, is_logged_level
 from cluster.bus.wire cimport GAPS, GAPS_ARE, LEASE, SHARED
+from cluster.leases.demand cimport is_first, is_wanted_ahead, is_worth_sharing, revise_demand
 from cluster.leases.grants cimport ANYBODY, LEASE_MS, LEASE_MS_MAX, UNDECIDED, VETO, held_ms, length_in
 from cluster.leases.invariants cimport check_epoch, check_starts, check_vacant, checked_name, is_only_reader
 from cluster.leases.marks cimport BEATS_MAX, beat_of
@@ -65,7 +66,7 @@ cdef enum:
 
 SHORTEST_MS, LONGEST_MS = LEASE_MS, LEASE_MS_MAX
 FENCE_VERDICTS = 0, UNDECIDED, VETO
-cdef int QUORUM = levels.QUORUM, LOCAL_QUORUM = levels.LOCAL_QUORUM
+cdef int LOCAL_QUORUM = levels.LOCAL_QUORUM
 cdef uint64_t ENDLESS = ~<uint64_t>0
 
 
@@ -84,7 +85,7 @@ cdef class Leases:
         self.lengths = LeaseLengths(roster, LEASE_MS, LEASE_MS_MAX)
         self.renewals, self.period_ms = Renewals(env), RENEW_MS
         self.gaps, self.intents, self.beat, self.doubted = gaps, WriteIntents(env), 1, set()
-        self.reads_a_write, self.reads_min = 4, 8
+        self.reads_a_write, self.reads_min = 1.5, 8
 
     def use_document(self, document):
         self.limit.use_document(document, self.gaps.is_new)
@@ -117,7 +118,7 @@ cdef class Leases:
         cdef Plan plan = self.roster.plans[partition]
         cdef uint64_t now_ms
         cdef int named = 0
-        self.held[partition].writes += 1
+        self.held[partition].writes += member != self.roster.me
         if plan.position(member) < 0:
             self.gaps.note(partition)
         if silent:
@@ -346,7 +347,7 @@ cdef class Leases:
         if not (self.suffice(&held.alone, plan, key, key_bytes, now_ms)
                 or self.suffice(&held.beside, plan, key, key_bytes, now_ms)):
             self.unasked_reads += held.asked_ms + self.period_ms < now_ms and (
-                is_first(self, plan) or self.is_worth_sharing(plan))
+                is_first(self, plan) or is_worth_sharing(self, plan))
             return False
         check_epoch(self, plan)
         self.reads += 1
@@ -553,7 +554,7 @@ cdef class Leases:
 
     cdef int tick(self) except -1:
         """Ask for what is wanted: of partitions whose writes this node coordinates, and of those that are
-        hardly written. Between two renewals it asks for more as soon as that would spare many reads."""
+        worth sharing. Between two renewals it asks for more as soon as that would spare many reads."""
         cdef uint64_t now_ms = self.env.steady_ms()
         cdef Plan plan
         cdef Held* held
@@ -570,7 +571,7 @@ cdef class Leases:
             held = &self.held[plan.partition]
             if not is_due and now_ms <= held.asked_ms + self.period_ms:
                 continue
-            if held.used:
+            if held.used or is_wanted_ahead(self, plan):
                 held.used, held.wanted_ms = False, now_ms + WANTED_MS
                 if held.length_ms and is_first(self, plan):
                     self.distant_ms = now_ms + DISTANT_WANTED_MS
@@ -582,7 +583,7 @@ cdef class Leases:
             held.shares = not is_first(self, plan)
             if not held.shares:
                 self.grant_own(plan, now_ms)
-            elif not self.is_worth_sharing(plan):
+            elif not is_worth_sharing(self, plan):
                 continue
             pair[0], pair[1], held.asked_ms = plan.partition, plan.since, now_ms
             flags = SHARED if held.shares else 0
@@ -595,18 +596,6 @@ cdef class Leases:
         self.renewals.ask(asked, lengths, now_ms, is_due)
         return 0
 
-    cdef int let_counts_fade(self) except -1:
-        cdef bint is_calm = self.seen_writes == self.replica.writes        # a burst of writes is over
-        cdef Held* held
-        cdef int partition, shift = 3 if self.period_ms == RENEW_MS else 2
-        cdef uint32_t rounding = (1 << shift) - 1
-        self.seen_writes, self.uses_marks = self.replica.writes, max(self.uses_marks, 1) - 1
-        for partition in range(self.partitions):
-            held = &self.held[partition]
-            held.reads -= (held.reads + rounding) >> shift        # within a second
-            held.writes -= held.writes if is_calm else (held.writes + rounding) >> shift
-        return 0
-
     cdef int grant_own(self, Plan plan, uint64_t now_ms) except -1:
         """This node's replica is one of those that promise."""
         cdef Held* held = &self.held[plan.partition]
@@ -614,11 +603,6 @@ cdef class Leases:
         if number:
             self.take(&held.alone, plan.mine, number, now_ms + held_ms(LEASE_MS), 0)
         return 0
-
-    cdef bint is_worth_sharing(self, Plan plan) noexcept:
-        """Whether so much is read here that writes may wait for all replicas."""
-        cdef Held* held = &self.held[plan.partition]
-        return self.is_shareable(plan) and held.reads > self.reads_min + self.reads_a_write * held.writes
 
     # -- between nodes ------------------------------------------------------------------------
 
@@ -681,7 +665,7 @@ cdef class Leases:
                     if self.beat != beat:
                         self.gaps.begin(pair[0])
                     if plan.may_lease and not self.is_proved(plan) and self.gaps.is_due(
-                            pair[0], held.reads or held.length_ms):
+                            pair[0], held.reads or held.earlier_reads or held.length_ms):
                         unproved.append(plan)
         if unproved:
             self.gaps.ask(unproved, self.beat)
@@ -703,7 +687,8 @@ cdef int begin_renewal(Leases leases, uint64_t now_ms) except -1:
     to spare for rare ones."""
     cdef int partition
     cdef bint is_rare = (<Renewals>leases.renewals).is_large
-    leases.let_counts_fade()
+    revise_demand(leases, now_ms, 3 if leases.period_ms == RENEW_MS else 2)
+    leases.uses_marks = max(leases.uses_marks, 1) - 1
     if leases.limit.allows_long:
         leases.limit.tick(now_ms)
         for partition, length_ms in enumerate(leases.lengths.revise(now_ms)):
@@ -714,10 +699,6 @@ cdef int begin_renewal(Leases leases, uint64_t now_ms) except -1:
     leases.period_ms = RARE_RENEW_MS if is_rare else RENEW_MS
     leases.renew_ms = now_ms + leases.period_ms
     return 0
-
-
-cdef inline bint is_first(Leases leases, Plan plan) except -1:
-    return leases.roster.preferred(plan, QUORUM) == leases.roster.me
 
 
 cdef bint waits_for_holder(Plan plan, int level) except -1:

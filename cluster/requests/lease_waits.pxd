@@ -12,6 +12,7 @@ cdef class LeaseWaits:
 
 
 cdef void hold_ack(Write request, int position, int named, uint32_t left_ms) noexcept
+cdef uint32_t awaited_by(Write request) noexcept
 cdef void release_acks(Write request) noexcept
 
 

@@ -87,6 +87,18 @@ cdef inline bint heeds_names(Write request, int position) noexcept:
                                          and request.plan.near >> position & 1 and is_plain(request))
 
 
+cdef uint32_t awaited_by(Write request) noexcept:
+    """Return the replicas that the acknowledgements name which are held back. All stand for a name that is
+    none of theirs."""
+    cdef uint32_t awaited = 0
+    cdef int i, position
+    for i in range(request.plan.count if request.tally.bound else 0):
+        if request.tally.bound >> i & 1:
+            position = request.plan.position(request.named[i] - 1)
+            awaited |= request.plan.everywhere if position < 0 else 1 << position
+    return awaited
+
+
 cdef void release_acks(Write request) noexcept:
     """Let the acknowledgements count whose named members have answered, whatever their answer was.
     A write that heeds only its own data centre (`heeds_names`) waits for no replica elsewhere."""

@@ -83,6 +83,7 @@ cdef class Write(StampedRequest):
     # its round
     cdef readonly bint sloppy              # hints count for its level
     cdef bint is_counted                   # among the writes that are under way from here
+    cdef uint32_t urgent                   # the replica that was chosen to answer first (spares.pyx), or 0
     cdef uint32_t beat                     # of the leases, when its replicas were asked
     cdef uint16_t[REPLICAS_MAX] named      # who has to hear of it, by the replicas that count only then
     cdef uint32_t lease_left_ms            # for so long at most

@@ -10,6 +10,7 @@ from cluster.requests.lease_waits cimport LeaseWaits
 from cluster.requests.logged_writes cimport LoggedWrites
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request, Sink
+from cluster.requests.spares cimport Spares
 from cluster.requests.write cimport Arbiter, Write
 from cluster.storage.replica cimport Replica
 from cluster.versions.hlc cimport Clock
@@ -26,6 +27,7 @@ cdef class Writes(Course):
     cdef Commits commits
     cdef Leases leases
     cdef LeaseWaits waits
+    cdef Spares spares
     cdef int[PLACES] under_way             # how many writes are, by a hash of their keys
     cdef uint64_t[SLOT_RANGES] unsettled_hlc       # the last stamp that was handed over, or has failed
     cdef Environment env
@@ -46,7 +48,7 @@ cdef class Writes(Course):
     cdef bint has_newest_plan(self, Write request) except -1
     cdef int go_on_after(self, Write request, int first, const AckHeader* ack) except -1
     cdef int send_to_rest(self, Write request) except -1
-    cdef int send_to(self, Write request, uint32_t positions, bint is_spare) except -1
+    cdef int send_to(self, Write request, uint32_t positions, uint32_t spares=*) except -1
     cdef int apply_chosen(self, Write request) except -1
     cdef int count(self, Write request, int change) except -1
     cdef int stop_counting(self, Write request) except -1

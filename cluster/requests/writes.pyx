@@ -57,7 +57,6 @@ cdef uint64_t node_bits = NODE_BITS
 cdef int QUORUM = levels.QUORUM
 cdef enum:
     SLOT_BYTES = 2         # of a stored key, at its beginning
-    BUSY_REQUESTS = 8
     SILENCE_LOOK_MS = 50
     REFUSED_HERE = 5       # beside what Replica.apply answers: this node's own store takes no writes
 
@@ -66,7 +65,7 @@ cdef class Writes(Course):
     """`journal` keeps what lost against something newer."""
 
     def __init__(self, Requests requests, Replica replica, Leases leases, Commits commits):
-        self.leases, self.waits = leases, LeaseWaits(leases)
+        self.leases, self.waits, self.spares = leases, LeaseWaits(leases), Spares(leases)
         self.fallbacks, self.logged = Fallbacks(requests.roster, commits), LoggedWrites(requests)
         self.requests, self.roster, self.commits = requests, requests.roster, commits
         self.env, self.replica, self.clock = requests.env, replica, requests.env.clock
@@ -230,7 +229,7 @@ cdef class Writes(Course):
         cdef Plan plan = request.plan
         cdef Tally tally = request.tally
         cdef int answer
-        cdef bint is_spare = False                         # the pair is enough, and more frames will follow
+        cdef uint32_t spares = 0
         if plan.mine >= 0:
             answer = self.apply_mine(request)
             if answer == COLD:
@@ -246,22 +245,24 @@ cdef class Writes(Course):
                 request.is_at_holder = has_all(self.leases, plan, request.key)
                 if request.is_at_holder and request.level == QUORUM:
                     request.expose(FINAL)
-            if answer == TAKEN and tally.acks and self.requests.under_way >= BUSY_REQUESTS:
-                release_acks(request)
-                is_spare = not tally.bound
-        self.send_to(request, plan.everywhere & ~tally.acks & ~tally.open, is_spare)
+            if answer == TAKEN and request.owner != LOGGED_STAMP:
+                spares = self.spares.of_write(request, self.roster.living(plan) & ~tally.acks & ~tally.open)
+        self.send_to(request, plan.everywhere & ~tally.acks & ~tally.open, spares)
         if request.sloppy and not tally.need.possible(0, tally.open):
             self.fallbacks.ask(request)
         return self.judge(request)
 
-    cdef int send_to(self, Write request, uint32_t positions, bint is_spare) except -1:
-        """Send it to the other replicas among these that are alive."""
+    cdef int send_to(self, Write request, uint32_t positions, uint32_t spares=0) except -1:
+        """Send it to the other replicas among these that are alive. The frames for `spares` may wait."""
         cdef Plan plan = request.plan
         positions &= self.roster.living(plan) & ~(1 << plan.mine if plan.mine >= 0 else 0)
         if positions and request.owner == LOGGED_STAMP:
             positions = request.course.send_short(request, positions)
-        if positions:
-            request.tally.ask(ask_replicas(self.roster, plan, positions, self.frame_of(request, 0), is_spare))
+        cdef bytes frame = self.frame_of(request, 0) if positions else None
+        if positions & ~spares:
+            request.tally.ask(ask_replicas(self.roster, plan, positions & ~spares, frame, False))
+        if positions & spares:
+            request.tally.ask(ask_replicas(self.roster, plan, positions & spares, frame, True))
         return 0 if request.exposure == FINAL else request.note_sent(request.tally.open)
 
     # -- this node's own replica --------------------------------------------------------------
@@ -373,6 +374,8 @@ cdef class Writes(Course):
             return self.fallbacks.receive(request, bit, status)
         if not tally.open & bit:
             return 0
+        if request.urgent:
+            self.spares.note_answer(request)
         if status == MISSED and not is_plain(request):
             raise BadFrame("a command is said to have missed what is no plain write")
         if status == MISSED and was_seen_here(self, request, ack.actor):

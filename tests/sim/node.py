@@ -34,7 +34,7 @@ from tests.sim.stored import record_of
 
 TICK_MS = 10
 SYNC_MS = STEPS_MS = 1000
-WALK_MS = 5
+WALK_MS = UNHURRIED_MS = 5
 FILE_MS_MAX = 20
 PROPOSE_MS, ANSWER_MS = 100, 4000          # as much sooner as everything
 
@@ -43,7 +43,7 @@ class Node(Environment, membership.Events):
     # Attributes in a dict are slow to reach in a subclass of a compiled class.
     __slots__ = ("world", "loop", "machine", "engine", "number", "generation", "chance", "inbox", "frames",
                  "answers", "replies", "held", "waking", "stopped", "syncing", "stepped", "whole",
-                 "coordinator", "members", "receiver", "repairer")
+                 "coordinator", "members", "receiver", "repairer", "unhurried")
 
     def __init__(self, world, machine, engine):
         self.world, self.machine, self.engine = world, machine, engine
@@ -56,6 +56,7 @@ class Node(Environment, membership.Events):
             self.note_lost_disk()
         self.monotonic_ms = world.loop.now_ms
         self.inbox, self.frames, self.answers, self.replies = [], [], [], []
+        self.unhurried = {}                # member -> the frames that wait for the next one
         self.files = []                    # that are still to be written
         self.held = []                     # (log position, answers and replies) until it is synced
         self.reached = {}                  # without gossip: member -> whether it is
@@ -145,8 +146,26 @@ class Node(Environment, membership.Events):
         link = self.world.network.link(self.number, member)
         if link is None:
             return False
+        if self.unhurried:
+            self.frames += self.unhurried.pop(member, ())
         self.frames.append((link, frame))
         return True
+
+    def send_frame_soon(self, member, frame):
+        """As in the shell, it leaves with any other frame for that member, or after UNHURRIED_MS."""
+        waiting, count = self.unhurried.pop(member, []), len(self.frames)
+        is_sent = self.send_frame(member, frame)
+        if len(self.frames) > count and all(link != self.frames[-1][0] for link, _ in self.frames[:count]):
+            if not waiting:
+                self.call_later(UNHURRIED_MS, partial(self.send_unhurried, member, waiting))
+            waiting.append(self.frames.pop())
+        if waiting:
+            self.unhurried[member] = waiting
+        return is_sent
+
+    def send_unhurried(self, member, waiting):
+        if self.unhurried.get(member) is waiting:
+            self.frames += self.unhurried.pop(member)
 
     def answer_frame(self, link, frame):
         self.answers.append((link, frame))

@@ -50,7 +50,7 @@ ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
 .PHONY: help build serve cluster test test-ci test-release test-cost test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy $(LINTERS) test-bytecode format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
-	bench-across bench-aging bench-distance bench-follow bench-json bench-levels bench-memory bench-nodes bench-scale bench-sustained bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER) \
+	bench-across bench-aging bench-distance bench-follow bench-json bench-levels bench-memory bench-nodes bench-scale bench-sustained bench-transfer bench-ycsb differential cluster-clients check clean distclean $(LEFT_OVER) \
 	ci-in-turn ci-old-releases ci-this-release ci-mixed-releases ci-failover-and-upgrade ci-simulator
 ifneq ($(FLAGS_NOW),$(shell cat $(FLAGS) 2> /dev/null))
 .PHONY: $(FLAGS)
@@ -222,6 +222,9 @@ bench-scale: $(READY)  ## DBSIZE, restarts, idling, backup and restore on 10 GB;
 
 bench-sustained: $(READY)  ## 10,000 commands a second on 2 GB under maxmemory 256mb, beside Kvrocks; ARGS="--seconds 720" for longer
 	$(BIN)/python -m benchmarks.sustained $(ARGS)
+
+bench-ycsb: $(READY)  ## YCSB's loads on a default cluster, beside Kvrocks with two replicas and 0.4.0; ARGS="--variants hashes cold"
+	$(BIN)/python -m benchmarks.ycsb $(ARGS)
 
 bench-json: $(READY)  ## JSON documents of 1 to 100 KB on one node, beside Kvrocks
 	$(BIN)/python -m benchmarks.documents $(ARGS)

@@ -21,7 +21,7 @@ class Load(NamedTuple):
 
 
 class Result(NamedTuple):
-    """What the program prints. Its header explains the fields."""
+    """What the program prints. open_loop.h explains the fields."""
 
     commands: int
     seconds: float
@@ -40,9 +40,8 @@ class Generator:
     """The compiled program, which lies in `folder`. Its methods raise RuntimeError if it fails."""
 
     def __init__(self, folder: Path) -> None:
-        self.program = folder / "open_loop"
+        self.program = compiled(SOURCE, folder)
         self.latency_file = folder / "latencies"
-        subprocess.run([os.environ.get("CC", "cc"), "-O2", "-Wall", "-o", self.program, SOURCE], check=True)
 
     def fill(self, port: int, keys: int) -> Result:
         """Write all keys. A write that is refused is a failure, since reads would miss its key."""
@@ -63,3 +62,9 @@ class Generator:
         if done.returncode:
             raise RuntimeError(f"the generator ({mode}, port {port}): {done.stderr.strip()}")
         return Result(**json.loads(done.stdout))
+
+
+def compiled(source: Path, folder: Path) -> Path:
+    program = folder / source.stem
+    subprocess.run([os.environ.get("CC", "cc"), "-O2", "-Wall", "-o", program, source, "-lm"], check=True)
+    return program

@@ -71,10 +71,13 @@ def measure(store: Store, generator: Generator, load: Load) -> Run:
     flush_memtables(store)
     settle(store)
     disk_bytes = sum(server.disk_bytes() for server in store.servers)
-    version = store.servers[0].info("server")["kvrocks_version" if store.name == KVROCKS
-                                              else "resp_kv_version"]
-    return Run(version, fill, mixed, Latency.of(latencies_ms), by_second(latencies_ms, load.rate),
+    return Run(version_of(store), fill, mixed, Latency.of(latencies_ms), by_second(latencies_ms, load.rate),
                1024 * peak_kb, disk_bytes / copies)
+
+
+def version_of(store: Store) -> str:
+    field = "kvrocks_version" if store.name == KVROCKS else "resp_kv_version"
+    return str(store.servers[0].info("server")[field])
 
 
 def client_port(store: Store) -> int:
@@ -98,14 +101,14 @@ def flush_memtables(store: Store) -> None:
         raise RuntimeError(f"Kvrocks answers FLUSHMEMTABLE with {reply!r}")
 
 
-def settle(store: Store) -> None:
+def settle(store: Store, quiet_s: float = QUIET_S) -> None:
     """Wait until the servers are idle. CPU time alone would miss a compaction that waits for the disk."""
     deadline = time.monotonic() + SETTLE_S_MAX
     while time.monotonic() < deadline:
         before = store.cpu_seconds()
-        time.sleep(QUIET_S)
+        time.sleep(quiet_s)
         busiest_s = max(after - start for after, start in zip(store.cpu_seconds(), before, strict=True))
-        if busiest_s <= QUIET_S * QUIET_SHARE and not any(
+        if busiest_s <= quiet_s * QUIET_SHARE and not any(
                 is_writing_tables(store.name, server) for server in store.servers):
             return
     raise RuntimeError(f"the servers have not settled within {SETTLE_S_MAX} s")

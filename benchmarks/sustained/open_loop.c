@@ -15,21 +15,11 @@
  * A value consists of hexadecimal digits: its version, and then random ones that follow from key and version.
  * All SETs of a key use one connection, so its versions are stored in order. A GET must return the whole value
  * of a version that was sent, and none older than the last that was acknowledged before the GET was sent.
- *
- * Prints one JSON object. `errors` counts error replies, `wrong` all other unexpected replies, and `late` the
- * commands that this program noticed more than a millisecond after they were due.
  */
 
-/* Buffers, connections and the parser of replies are those of the closed-loop generator. */
-#define main templates_main
-#include "../families/templates.c"
-#undef main
+#include "open_loop.h"
 
-#include <signal.h>
-#include <sys/timerfd.h>
-
-enum { CLIENTS = 50, WRITERS = CLIENTS / 2, DEPTH = 16, KEY_DIGITS = 12, VERSION_DIGITS = 8 };
-static const double LATE_SECONDS = 0.001;
+enum { CLIENTS = 50, WRITERS = CLIENTS / 2, DEPTH = 16, VERSION_DIGITS = 8 };
 
 typedef struct {
     long key;
@@ -48,33 +38,16 @@ typedef struct {
 
 static Client clients[CLIENTS];
 static Versions *versions;                         /* of each key */
-static double *latencies_ms;                       /* of each command */
-static char *scratch_value, first_problem[200];
-static int is_fill, timer;
-static long commands, due_count, answered_count, wrong_count, late_count;
-static double rate, start_seconds, last_reply_seconds;
+static char *scratch_value;
+static int is_fill;
 
 /* ------------------------------------------------------------------------------------ commands */
-
-static uint64_t scramble(uint64_t number) {        /* SplitMix64 */
-    number += 0x9E3779B97F4A7C15ULL;
-    number = (number ^ number >> 30) * 0xBF58476D1CE4E5B9ULL;
-    number = (number ^ number >> 27) * 0x94D049BB133111EBULL;
-    return number ^ number >> 31;
-}
 
 /* Return the value of this version of the key. The next call overwrites it. */
 static const char *value_of(long key, uint32_t version) {
     uint64_t seed = scramble((uint64_t)key << 32 | version);
     sprintf(scratch_value, "%0*x", VERSION_DIGITS, version);
-    for (long at = VERSION_DIGITS; at < value_bytes; at += 8) {
-        /* Each of the eight bytes gets a random nibble, and then becomes its digit. */
-        const uint64_t ones = 0x0101010101010101ULL;
-        uint64_t nibbles = scramble(seed + at) & 15 * ones;
-        uint64_t letters = (nibbles + 6 * ones) >> 4 & ones;
-        uint64_t digits = nibbles + '0' * ones + ('a' - '0' - 10) * letters;
-        memcpy(scratch_value + at, &digits, 8);
-    }
+    write_digits(scratch_value + VERSION_DIGITS, value_bytes - VERSION_DIGITS, seed);
     return scratch_value;
 }
 
@@ -102,12 +75,6 @@ static Command make_command(long number) {
     return (Command){key, ++versions[key].sent};
 }
 
-static void append_bulk(Buffer *out, const char *bytes, size_t size) {
-    append_header(out, "$", size);
-    append(out, bytes, size);
-    append(out, "\r\n", 2);
-}
-
 static void append_command(Buffer *out, long number, Command command) {
     char name[32];
     append_header(out, "*", is_read(number) ? 2 : 3);
@@ -116,7 +83,8 @@ static void append_command(Buffer *out, long number, Command command) {
     if (!is_read(number)) append_bulk(out, value_of(command.key, command.version), value_bytes);
 }
 
-static void send_due(Client *client) {
+static void send_next(Connection *connection) {
+    Client *client = (Client *)connection;
     long end = client->next_to_answer + DEPTH * CLIENTS;
     for (; client->next_to_send < due_count && client->next_to_send < end; client->next_to_send += CLIENTS) {
         Command *command = place_of(client, client->next_to_send);
@@ -126,21 +94,14 @@ static void send_due(Client *client) {
     flush(&client->connection);
 }
 
-/* Let the timer expire when the next command is due. That also clears its last expiry. */
-static void set_timer(void) {
-    uint64_t nanoseconds = 1e9 * due_seconds(due_count) + 1;
-    struct itimerspec expiry = {.it_value = {nanoseconds / 1000000000, nanoseconds % 1000000000}};
-    if (timerfd_settime(timer, TFD_TIMER_ABSTIME, &expiry, NULL)) fail("timer: %s", strerror(errno));
-}
-
 static void handle_timer(void) {
     long first_new = due_count;
     double now = now_seconds();
     for (; due_count < commands && due_seconds(due_count) <= now; due_count++)
         late_count += now - due_seconds(due_count) > LATE_SECONDS;
     for (long number = first_new; number < due_count && number < first_new + CLIENTS; number++)
-        send_due(&clients[number % CLIENTS]);
-    if (due_count < commands) set_timer();
+        send_next(&clients[number % CLIENTS].connection);
+    if (due_count < commands) set_timer(due_seconds(due_count));
     else close(timer);
 }
 
@@ -157,16 +118,8 @@ static const char *check_value(const char *reply, Command command) {
     return version < command.version ? "a stale value" : NULL;
 }
 
-/* Keep the first line of the first problem, as the content of a JSON string. */
-static void note_problem(long number, long key, const char *problem) {
-    if (*first_problem) return;
-    snprintf(first_problem, sizeof first_problem, "%s key:%0*ld got %.*s", is_read(number) ? "GET" : "SET",
-             KEY_DIGITS, key, (int)strcspn(problem, "\r\n"), problem);
-    for (char *at = first_problem; *at; at++)
-        if (*at < ' ' || *at > '~' || *at == '"' || *at == '\\') *at = ' ';
-}
-
-static void handle_reply(Client *client, const char *reply) {
+static void handle_reply(Connection *connection, const char *reply) {
+    Client *client = (Client *)connection;
     long number = client->next_to_answer;
     if (number == client->next_to_send) fail("more replies than commands");
     Command command = *place_of(client, number);
@@ -175,39 +128,10 @@ static void handle_reply(Client *client, const char *reply) {
     else if (is_read(number)) problem = check_value(reply, command);
     else if (strncmp(reply, "+OK\r\n", 5)) problem = "another reply than OK";
     else if (!is_fill) versions[command.key].acknowledged = command.version;
-    if (problem) note_problem(number, command.key, problem);
-    errors += problem == reply;
-    wrong_count += problem && problem != reply;
+    if (problem) note_problem(is_read(number) ? "GET" : "SET", command.key, problem);
     if (!is_fill) latencies_ms[number] = 1000 * (last_reply_seconds - due_seconds(number));
     client->next_to_answer += CLIENTS;
     answered_count++;
-}
-
-static void handle_input(Client *client) {
-    Buffer *in = &client->connection.in;
-    reserve(in, READ_BYTES);
-    ssize_t size = read(client->connection.fd, in->bytes + in->size, in->capacity - in->size);
-    if (size < 0 && errno == EAGAIN) return;
-    if (size <= 0) fail("the server closed a connection");
-    last_reply_seconds = now_seconds();
-    const char *at = in->bytes, *end = at + in->size + size, *next, *error;
-    for (; (next = end_of_reply(at, end, &error)); at = next) handle_reply(client, at);
-    in->size = end - at;
-    memmove(in->bytes, at, in->size);
-    send_due(client);
-}
-
-static void handle_events(void) {
-    struct epoll_event events[CLIENTS + 1];
-    int ready = epoll_wait(epoll, events, CLIENTS + 1, SILENCE_MS_MAX);
-    for (int i = 0; i < ready; i++) {
-        Client *client = events[i].data.ptr;
-        if (!client) handle_timer();
-        else if (events[i].events & ~EPOLLOUT) handle_input(client);
-        else flush(&client->connection);
-    }
-    if (now_seconds() - last_reply_seconds >= SILENCE_MS_MAX / 1000)
-        fail("the server said nothing for %d s", SILENCE_MS_MAX / 1000);
 }
 
 /* --------------------------------------------------------------------------------------- start */
@@ -227,31 +151,14 @@ static void read_arguments(int count, char **words) {
 }
 
 static void open_client(Client *client, long first_number) {
-    Connection *opened = open_connection();
-    client->connection = *opened;
-    free(opened);
+    connect_to(&client->connection, port);
     client->next_to_send = first_number;
     client->next_to_answer = first_number;
-    struct epoll_event event = {EPOLLIN, {.ptr = client}};
-    if (epoll_ctl(epoll, EPOLL_CTL_MOD, client->connection.fd, &event)) fail("epoll: %s", strerror(errno));
-}
-
-static void start_timer(void) {
-    struct epoll_event event = {EPOLLIN, {.ptr = NULL}};
-    timer = timerfd_create(CLOCK_MONOTONIC, 0);
-    if (timer < 0 || epoll_ctl(epoll, EPOLL_CTL_ADD, timer, &event)) fail("timer: %s", strerror(errno));
-    set_timer();
 }
 
 static void start_fill(void) {
     due_count = commands;
-    for (int i = 0; i < CLIENTS; i++) send_due(&clients[i]);
-}
-
-static void write_latencies(const char *path) {
-    FILE *file = fopen(path, "wb");
-    if (!file || fwrite(latencies_ms, sizeof *latencies_ms, commands, file) != (size_t)commands || fclose(file))
-        fail("%s: %s", path, strerror(errno));
+    for (int i = 0; i < CLIENTS; i++) send_next(&clients[i].connection);
 }
 
 int main(int count, char **words) {
@@ -268,11 +175,7 @@ int main(int count, char **words) {
     if (is_fill) start_fill();
     else start_timer();
     while (answered_count < commands) handle_events();
-    double cpu_seconds = (double)clock() / CLOCKS_PER_SEC;
+    print_result();
     if (!is_fill) write_latencies(words[7]);
-    printf("{\"commands\": %ld, \"seconds\": %.6f, \"cpu_seconds\": %.6f, \"late\": %ld, \"errors\": %ld, "
-           "\"wrong\": %ld, \"first_problem\": \"%s\"}\n",
-           commands, last_reply_seconds - start_seconds, cpu_seconds, late_count, errors, wrong_count,
-           first_problem);
     return 0;
 }

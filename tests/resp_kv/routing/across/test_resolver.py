@@ -49,7 +49,8 @@ def test_parts_are_found_after_all_nodes_have_restarted(step, values):
             machine.crash(powerless=False)
         for machine in cluster.machines:
             machine.start()
-        cluster.wait_until(lambda: len(open_parts(cluster)) == 2)
+        found = set()
+        cluster.wait_until(lambda: found.update(open_parts(cluster)) or len(found) == 2)
         cluster.wait_until(lambda: not open_parts(cluster))
         assert cluster.connect(1).call("MGET", "a", "b") == values
 

@@ -236,7 +236,7 @@ class ClusterNode(membership.Events):
     # -- time ---------------------------------------------------------------------------------
 
     def tick(self):
-        """Every 10 ms or so, in a turn; less often while nothing is under way."""
+        """In a turn: every 10 ms or so, and less often while nothing is under way or the node `is_calm`."""
         now_ms = self.env.monotonic_ms
         self.coordinator.tick(now_ms)
         self.replica.indexes.tick()
@@ -257,6 +257,17 @@ class ClusterNode(membership.Events):
             self.certain_time.observe(now_ms)
             if self.reviews_hints and self.marker_time().now_ms:
                 self.hint_review.tick(now_ms)
+
+    def is_calm(self):
+        """Return whether ten ticks a second are enough, beside those of `Coordinator.tick_requests`: no
+        member is missing or far away, and no part waits for a tick to take its next step."""
+        document, standings, coordinator = self.document, self.standings, self.coordinator
+        return (document is not None and document.is_at_rest and not document.unsettled
+                and len(standings.living) == len(standings.others) and standings.disk_judge.is_at_rest
+                and self.env.steady_ms() >= coordinator.leases.distant_ms
+                and not (standings.demoted or standings.reviews.welcomes or self.register.wishes
+                         or self.gathering.offers or self.repairer.rate.later or self.mender.work
+                         or coordinator.behind.requests or coordinator.behind.frames))
 
     def clock_is_heard(self, member, clock_ms):
         """What the clock of another member shows. True: this node goes by another time from now on, or knows

@@ -304,12 +304,17 @@ cdef class Coordinator:
             self.repairer.questions.member_lost(member)
 
     def tick(self, uint64_t monotonic_ms):
-        """Time-outs and hedges; every 10 ms or so."""
-        self.env.monotonic_ms, self.roster.work.slot = monotonic_ms, NO_WORK
+        """Do all regular work."""
+        self.env.monotonic_ms = monotonic_ms
         self.pace.refill(monotonic_ms, self.reads.begun + self.writes.begun)
         self.behind.tick()
-        self.requests.tick()
         self.affinity.tick()
+        self.tick_requests()
+
+    def tick_requests(self):
+        """Time-outs, hedges, leases and elections: every 10 ms while any are under way."""
+        self.roster.work.slot = NO_WORK
+        self.requests.tick()
         self.leases.tick()
         self.leases.gaps.tick()
         self.leases.intents.tick()

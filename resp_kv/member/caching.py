@@ -166,6 +166,8 @@ class Caching(PeerProtocol):
         return shares
 
     def tick(self) -> None:
+        if not self.owed:
+            return
         self.owed.intersection_update(self.listeners())        # it takes all for changed when it is back
         self.send(list(self.owed), ALL, [])
 

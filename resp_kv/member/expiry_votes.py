@@ -99,12 +99,13 @@ class ExpiryVotes(PeerProtocol):
             return
         now_ms = self.env.monotonic_ms
         self.copies.check_clock()
-        self.forget_sent()
-        self.cast(expired)
-        self.check_waiting(now_ms)
-        self.read_doubts()
-        verdicts, self.verdicts = self.verdicts, []
-        self.send(VERDICT, verdicts)
+        if expired or self.sent or self.waiting or self.doubts or self.verdicts:
+            self.forget_sent()
+            self.cast(expired)
+            self.check_waiting(now_ms)
+            self.read_doubts()
+            verdicts, self.verdicts = self.verdicts, []
+            self.send(VERDICT, verdicts)
         if now_ms >= self.rotated_ms + BALLOTS_MS:
             self.rotate()
 

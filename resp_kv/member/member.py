@@ -63,6 +63,7 @@ class LocalMember:
         self.outgoing: dict[int, object] = {}                          # member -> the connection to it
         self.generations: dict[int, int] = {}                          # member -> as of its last connection
         self.protocols: list[PeerProtocol] = []
+        self.ticked: list[PeerProtocol] = []                           # those that have regular work
         self.handlers: dict[str, FrameHandler] = {}
         self.build_router()
         self.build_protocols()
@@ -117,6 +118,8 @@ class LocalMember:
         add_handlers(self.calls.handlers, protocol.calls())
         add_handlers(self.router.services, protocol.services())
         self.protocols.append(protocol)
+        if type(protocol).tick is not PeerProtocol.tick:
+            self.ticked.append(protocol)
         return protocol
 
     def others(self) -> list[int]:
@@ -137,7 +140,7 @@ class LocalMember:
 
     def tick(self) -> None:
         """Call this in a turn, every TICK_MS unless the node is at rest."""
-        for protocol in self.protocols:
+        for protocol in self.ticked:
             protocol.tick()
 
     def receive(self, member: int, letter: str, header: Header, key: bytes, body: bytes) -> None:

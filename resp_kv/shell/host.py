@@ -293,8 +293,12 @@ class ServerHost(Host):
         return super().peer_bytes() if cluster is None else cluster.peers.traffic()
 
     def rss_bytes(self):
-        with open("/proc/self/statm", encoding="ascii") as file:
-            return int(file.read().split()[1]) * resource.getpagesize()
+        return int(os.pread(self.statm_fd, 100, 0).split()[1]) * resource.getpagesize()
+
+    @cached_property
+    def statm_fd(self):
+        """It stays open, since the governor reads it twenty times a second."""
+        return os.open("/proc/self/statm", os.O_RDONLY)
 
     def cpu_times(self):
         own = resource.getrusage(resource.RUSAGE_SELF)

@@ -8,11 +8,13 @@ import time
 from asyncio import AbstractEventLoop, Future, TimerHandle
 from collections.abc import Callable
 
+ROUNDING_S = 0.001
 
-def until_next(loop: AbstractEventLoop, period_s: float) -> float:
-    """Return the seconds to the next multiple of the period on the loop's clock: at most one period."""
+
+def until_next(loop: AbstractEventLoop, period_s: float, phase_s: float = 0.0) -> float:
+    """Return the seconds until the loop's clock is `phase_s` past a multiple of the period: at most one."""
     period_ms = round(period_s * 1000)
-    return (period_ms - round(loop.time() * 1000) % period_ms) / 1000
+    return (period_ms - round((loop.time() - phase_s) * 1000) % period_ms) / 1000
 
 
 class Sleepers:
@@ -56,7 +58,7 @@ class Sleep:
         self.timer: TimerHandle | None = None
 
     def go_on(self) -> None:
-        if self.is_idle():
+        if self.end_s - self.loop.time() > self.period_s + ROUNDING_S and self.is_idle():
             self.unalerted[self] = None
             self.look_in(self.end_s - self.loop.time())
         else:

@@ -124,7 +124,7 @@ class Server:
         self.dumps = None             # until the first SYNC
         self.doors = []               # listening sockets, until clients are let in; then None
         self.last_clients = []        # who asked for SHUTDOWN: their connections end with the process
-        self.seen_at_step = None
+        self.stepped_period = None
 
     async def serve(self):
         self.loop = asyncio.get_running_loop()
@@ -517,10 +517,10 @@ class Server:
         if node.pause_mode is not None and now_ms >= node.pause_until_ms:
             node.unpause()
         self.driver.upkeep.tick(ticks_a_second)
-        # Without commands, only the passing of time gives the engine work that it was not told of.
-        seen = node.activity, now_ms // (1000 * IDLE_PERIOD_S)
-        if seen != self.seen_at_step:
-            self.seen_at_step = seen
+        # The driver starts flushes and what follows from them. This finds the work that comes with time.
+        period = now_ms // (1000 * IDLE_PERIOD_S)
+        if period != self.stepped_period:
+            self.stepped_period = period
             self.background.step_soon()
 
     async def sync_every_second(self):

@@ -93,7 +93,7 @@ class UserSharing(PeerProtocol):
 
     @property
     def is_asking(self) -> bool:
-        return not self.node.shared_users and self.is_allowed and (self.is_wanted or self.is_new)
+        return not self.node.shared_users and (self.is_wanted or self.is_new) and self.is_allowed
 
     # -- events -------------------------------------------------------------------------------
 

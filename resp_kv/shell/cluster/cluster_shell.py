@@ -147,6 +147,7 @@ class ClusterShell(Events):
         self.callers.listen(self.peers.strangers)
         self.membership.start()
         self.ticker.start()
+        self.driver.campaigns = self.cluster_node.logs.campaigns
         self.start(self.unsynced.follow_start(self.cluster_node.suspect_start))
 
     async def retire(self):
@@ -171,6 +172,7 @@ class ClusterShell(Events):
         self.peers.stop()
         self.busy.stop()
         self.environment.is_stopped = True
+        self.driver.campaigns = None
         self.carrier.stop()
         self.environment.walker.stop()
         self.environment.keeper.stop()
@@ -230,15 +232,21 @@ class ClusterShell(Events):
         now_ms = self.environment.monotonic_ms
         if now_ms >= self.peers_ms:
             self.peers_ms = now_ms - now_ms % TICK_MS + TICK_MS
-            self.peers.tick()
-            self.carrier.tick()
-            driver.look_at_links()
-            self.member.tick()
-            if self.readiness is not None:
-                self.readiness.tick()
-            for member in self.membership.document.present if self.environment.links else ():
-                self.look_at(member)
+            if self.node.client_totals.active:     # their commands go first
+                self.environment.call_later(1, self.tick_member)
+            else:
+                self.tick_member()
         driver.finish_outside()
+
+    def tick_member(self):
+        self.peers.tick()
+        self.carrier.tick()
+        self.driver.look_at_links()
+        self.member.tick()
+        if self.readiness is not None:
+            self.readiness.tick()
+        for member in self.membership.document.present if self.environment.links else ():
+            self.look_at(member)
 
     def is_at_rest(self):
         """Return whether nothing is under way that the ticks would have to carry on.

@@ -1,16 +1,22 @@
-"""How often a cluster node does its regular work: time-outs need frequent ticks, and an idle node few.
+"""How often a cluster node does its regular work. Time-outs do not depend on it (sockets/driver.pyx).
 
-    busy      requests or elections are under way, or have begun since the last tick    every BUSY_TICK_S
-    idle      there are none                                                             every IDLE_TICK_S
     at rest   nothing has happened for REST_AFTER_S, and nothing waits for a tick        twice a second
+    calm      there may be requests, but there was no trouble for CALM_AFTER_S           every CALM_TICK_S
+    idle      there is trouble, and no request                                           every IDLE_TICK_S
+    busy      there is trouble, and requests or elections since the last tick            every BUSY_TICK_S
+
+Trouble is a change of members or connections, or whatever `ClusterNode.is_calm` finds.
 """
 
+from asyncio import TimerHandle
 from collections.abc import Callable
 from typing import Any
 
 from resp_kv.shell.periodic import Sleepers, until_next
 
 BUSY_TICK_S, IDLE_TICK_S = 0.01, 0.05
+CALM_TICK_S, CALM_AFTER_S = 0.1, 0.5
+CALM_PHASE_S = 0.05                            # no command shall wait for this tick and the server's
 REST_AFTER_S = 3.0
 REST_PERIOD_S, REST_PERIODS_MAX = 0.1, 5       # activity ends a rest within one period
 
@@ -25,21 +31,35 @@ class Ticker:
         self.seen_id = 0                               # of the last request
         self.seen: tuple[int, int] | None = None       # the counters at the last tick
         self.active_s = 0.0                            # when they had changed
+        self.troubled_s = self.loop.time()
+        self.calm_timer: TimerHandle | None = None
 
     def start(self) -> None:
         self.loop.call_later(BUSY_TICK_S, self.tick)
 
     def end_rest(self) -> None:
+        """Also end a calm, so that a failover waits for no slow tick."""
         self.seen = None
+        self.troubled_s = self.loop.time()
         self.sleepers.alert()
+        if self.calm_timer is not None:
+            self.calm_timer.cancel()
+            self.calm_timer = None
+            self.loop.call_later(0, self.tick)
 
     def tick(self, _late_s: float = 0.0) -> None:
         """The next timer is set first, so that an error in the work does not end the ticks."""
         is_busy, now_s = self.is_busy(), self.loop.time()
-        if not self.is_quiet():
-            self.seen_id, self.seen, self.active_s = self.requests.next_id, self.counters(), now_s
+        self.calm_timer = None
+        if (counters := self.counters()) != self.seen or is_busy:
+            self.seen_id, self.seen, self.active_s = self.requests.next_id, counters, now_s
+        if not self.cluster_node.is_calm():
+            self.troubled_s = now_s
         if now_s >= self.active_s + REST_AFTER_S and self.is_at_rest():
             self.sleepers.call_after_sleep(REST_PERIOD_S, self.is_quiet, REST_PERIODS_MAX, self.tick)
+        elif now_s >= self.troubled_s + CALM_AFTER_S:
+            delay_s = until_next(self.loop, CALM_TICK_S, CALM_PHASE_S)
+            self.calm_timer = self.loop.call_later(delay_s, self.tick)
         else:
             self.loop.call_later(BUSY_TICK_S if is_busy else until_next(self.loop, IDLE_TICK_S), self.tick)
         self.work()

@@ -52,6 +52,7 @@ from resp_kv.shell.storage.options import memory_options
 log = logging.getLogger("resp_kv.memory")
 
 STEP_PERIOD_S, BUSY_PERIOD_S, IDLE_PERIOD_S = 0.01, 0.05, 0.5
+GLANCES_MAX = 10                           # between two passes of a busy node
 SYSTEM_PERIOD_S = 10.0
 CLIENTS_PERIOD_S = 2.0                     # memory that clients have not needed for so long is returned
 RETURNED_BYTES_MIN = MIB
@@ -85,6 +86,7 @@ class Governor:
         self.largest_value_bytes, self.largest_until_s = 0, 0.0
         self.compactions_max: int = self.engine.options.compactions_max
         self.scale = 1.0
+        self.is_reconfigured = False           # since the last pass
         self.sizing: Sizing | None = None      # that was last put into effect
         self.cached_peak_bytes = 0             # since free memory was last returned
         self.buffers_peak_bytes = self.connections_peak_bytes = 0      # the same
@@ -94,7 +96,7 @@ class Governor:
         if server.cluster is not None:
             self.page_caches.append(server.cluster.cluster_node.replica.indexes.residents.cache)
         for name in ("maxmemory", *BUDGETS):
-            self.config.subscribe(name, lambda _: self.follow_config())
+            self.config.subscribe(name, self.reconfigure)
         self.follow_config()
 
     async def run_forever(self) -> None:
@@ -103,6 +105,7 @@ class Governor:
             if self.loop.time() >= next_read_s:
                 next_read_s = self.loop.time() + SYSTEM_PERIOD_S
                 self.config.use_system_limit(self.system.read())
+            self.is_reconfigured = False
             self.note_largest_value()
             self.follow_config()
             is_resizing = self.resize_engine()
@@ -110,8 +113,22 @@ class Governor:
             await self.watch_clients()
             before, activity = activity, (self.node.activity, self.engine.written_position)
             is_busy = self.config.sizing.limit_bytes and activity != before
-            await asyncio.sleep(STEP_PERIOD_S if is_resizing else BUSY_PERIOD_S if is_busy
-                                else until_next(self.loop, IDLE_PERIOD_S))
+            if is_busy and not is_resizing:
+                needed = self.loop.create_future()
+                self.loop.call_later(until_next(self.loop, BUSY_PERIOD_S), self.glance, needed, GLANCES_MAX)
+                await needed
+            else:
+                await asyncio.sleep(STEP_PERIOD_S if is_resizing else until_next(self.loop, IDLE_PERIOD_S))
+
+    def glance(self, needed: asyncio.Future[None], left: int) -> None:
+        """Ask for the next pass if anything cannot wait. A whole pass costs far more than this."""
+        if needed.cancelled():
+            return
+        if (left == 1 or self.scale < 1 or self.is_reconfigured or self.fullness() > HIGH_WATER
+                or self.store.largest_value_bytes >= MIB // 2):
+            needed.set_result(None)
+        else:
+            self.loop.call_later(until_next(self.loop, BUSY_PERIOD_S), self.glance, needed, left - 1)
 
     def budget(self, name: str) -> int:
         """Return what is in effect of a budget."""
@@ -131,6 +148,10 @@ class Governor:
             expect_long_values(self.largest_value_bytes > 0)
 
     # -- following the configuration ------------------------------------------------------------
+
+    def reconfigure(self, _value: object) -> None:
+        self.is_reconfigured = True
+        self.follow_config()
 
     def follow_config(self) -> None:
         """Pass on what can change in the middle of a command. The engine follows in `resize_engine`."""

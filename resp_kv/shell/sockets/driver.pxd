@@ -4,6 +4,7 @@ from resp_kv.dispatch.connection cimport Connection
 from resp_kv.dispatch.unsent cimport UnsentCommands
 from resp_kv.shell.sockets.epoll cimport epoll_event
 from resp_kv.shell.sockets.links cimport Links
+from resp_kv.shell.sockets.loop_view cimport LoopView
 from resp_kv.shell.storage.brake cimport Brake
 
 cdef enum:
@@ -46,6 +47,14 @@ cdef class Driver(Links):
     cdef int touch(self, Connection connection) except -1
     cdef int flush(self, Connection connection) except -1
     cdef int arm(self, Connection connection, uint32_t events) except -1
+    cdef LoopView loop_view
+    cdef uint64_t batch_end_ns
+    cdef uint64_t usual_gap_ns                     # between batches: a moving average
+    cdef int serve_batches(self) except -1
+    cdef int serve_batch(self, int count) except -1
+    cdef uint64_t meet_deadlines(self) except 0
+    cdef int end_turn(self) except -1
+    cdef bint awaits_loop(self) except -1
     cdef int linger(self, uint64_t now) noexcept
     cdef int begin(self) except -1
     cdef int finish(self) except -1

@@ -9,10 +9,13 @@ So a reply never leaves before the record it acknowledges is in the log, one wri
 command of the batch, and no object of the loop is made for a read or a send. With `sync_always`
 the replies wait for the fsync, which runs on a thread unless it is quick (storage/syncer.py).
 
-After a batch the turn waits up to `linger_ms` for the next one in its own set, so a busy node goes
-through the event loop once per `budget_ns` and not once per batch. It does so only while nobody
-waits for the loop itself, and gives way to the loop's other work when the budget is used up.
+While batches follow each other closely, the turn waits up to `linger_ms` for the next one in its own set,
+unless somebody waits for the loop itself. After `budget_ns` it gives way to the loop's other work; if there
+is none, the next turn begins in place. So a command that comes alone costs epoll_wait, recv and send.
 docs/decisions/0001-driver.md has the measurements, also against one transport per client.
+
+A cluster's short deadlines need no timer of the loop either: time-outs, hedges, leases and unhurried frames
+are looked after behind a batch. Only if none comes in time does the wait end early, or an alarm go off.
 
 No client holds up the others: its input is run for `share_ns`. What is left of it then waits `behind`,
 where all such clients together get at least as much of each batch, by turns, until they have caught up.
@@ -31,13 +34,16 @@ from cluster.bus.waits cimport FOR_LOG_WRITE, FOR_THROTTLE, STALL_NS_MIN, note_s
 from cluster.versions.hlc cimport Clock
 from libc.errno cimport errno as c_errno
 from libc.stdlib cimport free, malloc
+from posix.unistd cimport close
 from resp_kv.dispatch.felt_time cimport await_cause
 from resp_kv.dispatch.session cimport (
     MOVED_MARK, WAIT_DISK, WAIT_KEYS, WAIT_LARGE, WAIT_OUTPUT, WAIT_PAUSE, WAIT_REPLICAS, WAIT_ROOM,
     WAIT_SHARE,
 )
+from resp_kv.node.running cimport Running
 from resp_kv.node.traffic cimport Traffic, monotonic_ns
 from resp_kv.resp.buffered cimport are_buffers_full, kept_bytes_max
+from resp_kv.shell.sockets.alarm cimport open_alarm, set_alarm
 from resp_kv.shell.sockets.epoll cimport (
     EPOLL_CLOEXEC, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, epoll_create1, epoll_wait,
 )
@@ -58,12 +64,21 @@ log = logging.getLogger("resp_kv.driver")
 LINGER_MS = 5
 COMMITS_A_TURN = 4
 cdef uint64_t RESUMING_NS_MAX = 50_000_000         # then the other waiters go on by turns
+cdef uint64_t TICK_NS = 10_000_000                 # for time-outs, hedges, leases and elections
+cdef uint64_t STAY_NS_MAX = 20_000_000             # the loop's transports send only when it has control
+cdef uint64_t UNREAD_USEC_MAX = 500                # turns in place share a reading of the CPU time
+# With longer gaps between batches, lingering often ends in vain, which is one more wake-up.
+cdef uint64_t DENSE_GAP_NS_MAX = 3_000_000
+cdef uint64_t COUNTED_GAP_NS_MAX = 20_000_000
 
 
 cdef class Driver(Links):
     """`background` runs disk work off the loop (background.py); `admit` decides on new clients."""
 
     def __cinit__(self):
+        self.alarm = open_alarm()
+        if self.alarm.fd < 0:
+            raise OSError(c_errno, "timerfd_create")
         self.epoll_fd = epoll_create1(EPOLL_CLOEXEC)
         if self.epoll_fd < 0:
             raise OSError(c_errno, "epoll_create1")
@@ -73,8 +88,9 @@ cdef class Driver(Links):
 
     def __dealloc__(self):
         free(self.buffer)
+        close(self.alarm.fd)
 
-    def __init__(self, node, EngineStore store, Clock clock, Traffic traffic, CommandIndex index,
+    def __init__(self, Running node not None, EngineStore store, Clock clock, Traffic traffic, CommandIndex index,
                  loop, background):
         self.node, self.store, self.clock, self.traffic = node, store, clock, traffic
         self.engine, self.index, self.loop, self.background = store.engine, index, loop, background
@@ -84,7 +100,10 @@ cdef class Driver(Links):
         self.upkeep = Upkeep(node, self.close)
         self.use_sleepers(Sleepers(loop))
         self.brake = Brake(store, loop, self.resume_writers)
-        self.touched, self.unhurried = [], set()
+        self.touched, self.unhurried = [], []
+        self.loop_view = LoopView(loop)
+        self.tick_ns = monotonic_ns()
+        self.watch(self.alarm.fd)
         self.disk_waiters, self.room_waiters, self.pause_waiters = [], [], []
         self.turn_waiters, self.behind = [], deque()
         self.links, self.touched_links, self.sync_waiters, self.room_links = {}, [], [], []
@@ -117,39 +136,80 @@ cdef class Driver(Links):
     # -- a turn -------------------------------------------------------------------------------
 
     def turn(self):
-        """Serve whatever is ready, batch after batch, until nothing is or the budget is used up.
+        """Serve whatever is ready, batch after batch, until nothing is or the loop has other work."""
+        self.turn_began, self.waited_ns = monotonic_ns(), 0
+        self.is_turning = True
+        try:
+            self.serve_batches()
+        finally:
+            self.is_turning = False
+            self.end_turn()
 
-        epoll reports who is still ready in the same order again, so the next turn begins behind
-        the client at which this one ended: a few that always have more cannot starve the others.
-        """
-        cdef int count, i, at
-        cdef uint64_t now = monotonic_ns()
-        self.turn_began, self.waited_ns = now, 0
-        self.alert_sleepers()
-        count = epoll_wait(self.epoll_fd, self.events, EVENTS_MAX, 0)
+    cdef int serve_batches(self) except -1:
+        cdef uint64_t now, stay_until_ns = self.turn_began + STAY_NS_MAX
+        cdef int count = epoll_wait(self.epoll_fd, self.events, EVENTS_MAX, 0)
         while count > 0 or self.behind:
-            self.begin()
-            for i in range(count):
-                at = (self.first + i) % count
-                try:
-                    self.serve(self.events[at].data.fd, self.events[at].events)
-                except Exception:
-                    self.give_up(self.connections.get(self.events[at].data.fd))
-                if monotonic_ns() - self.turn_began > self.budget_ns:
-                    self.first = at + 1
-                    break
-            else:
-                self.first = 0
-            if count == EVENTS_MAX:
-                self.read_links()
-            if self.behind:
-                self.go_on_behind()
-            self.finish()
-            now = monotonic_ns()
+            self.serve_batch(count)
+            now = self.batch_end_ns = self.meet_deadlines()
+            if self.usual_gap_ns > DENSE_GAP_NS_MAX:
+                return 0
             if now - self.turn_began > self.budget_ns:
+                if now > stay_until_ns or self.awaits_loop() or not self.loop_view.is_idle():
+                    return 0
+                self.note_turn(now)
+                self.turn_began, self.waited_ns = now, 0
+                if self.unread_usec > UNREAD_USEC_MAX:
+                    self.note_cpu()
+            if self.awaits_loop():
+                count = epoll_wait(self.epoll_fd, self.events, EVENTS_MAX, 0)
+            else:
+                count = self.linger(now)
+        if count == 0:                     # otherwise a signal has ended the wait, and answers may be unread
+            self.meet_deadlines()
+        return 0
+
+    cdef int serve_batch(self, int count) except -1:
+        """epoll reports who is still ready in the same order again, so the next batch begins behind
+        the client at which this one ended: a few that always have more cannot starve the others."""
+        cdef int i, at
+        self.begin()
+        cdef uint64_t gap_ns = min(self.traffic.turn_ns - self.batch_end_ns, COUNTED_GAP_NS_MAX)
+        self.usual_gap_ns = (7 * self.usual_gap_ns + gap_ns) // 8
+        for i in range(count):
+            at = (self.first + i) % count
+            try:
+                self.serve(self.events[at].data.fd, self.events[at].events)
+            except Exception:
+                self.give_up(self.connections.get(self.events[at].data.fd))
+            if monotonic_ns() - self.turn_began - self.waited_ns > self.budget_ns:
+                self.first = at + 1
                 break
-            count = self.linger(now)
+        else:
+            self.first = 0
+        if count == EVENTS_MAX:
+            self.read_links()
+        if self.behind:
+            self.go_on_behind()
+        return self.finish()
+
+    cdef uint64_t meet_deadlines(self) except 0:
+        """Do what has become due, as a batch of its own. Return the time afterwards."""
+        cdef uint64_t now = monotonic_ns()
+        self.flush_overdue(now)
+        if self.campaigns is None or now < self.tick_ns:
+            return now
+        self.tick_ns = now + TICK_NS
+        self.begin()
+        self.coordinator.tick_requests()
+        self.finish()
+        return monotonic_ns()
+
+    cdef int end_turn(self) except -1:
+        """The loop takes over, which knows none of our deadlines."""
+        set_alarm(&self.alarm, self.due_ns())
         self.note_turn(monotonic_ns())
+        self.note_cpu()
+        return 0
 
     def read_links(self):
         """Give the other nodes as much time as a batch. Among thousands of ready clients, epoll would name a
@@ -163,14 +223,20 @@ cdef class Driver(Links):
                 if link.bytes_in == before or monotonic_ns() > end_ns:
                     break
 
+    cdef bint awaits_loop(self) except -1:
+        """Return whether the loop has something to tell us, so that a turn must not wait."""
+        return (self.linger_ms == 0 or self.under_way != 0 or len(self.behind) != 0
+                or len(self.sync_waiters) != 0 or len(self.room_waiters) != 0 or len(self.room_links) != 0)
+
     cdef int linger(self, uint64_t now) noexcept:
-        """Wait a moment for the next batch; only look while the loop has something to tell us."""
-        cdef int count
-        if (self.linger_ms == 0 or self.under_way or self.behind or self.sync_waiters
-                or self.room_waiters or self.room_links):
-            return epoll_wait(self.epoll_fd, self.events, EVENTS_MAX, 0)
+        """Wait a moment for the next batch, at most until the next deadline."""
+        cdef int count, wait_ms = self.linger_ms
+        cdef uint64_t due_ns = self.due_ns()
+        if due_ns:
+            wait_ms = min(wait_ms, <int>((max(due_ns, now) - now + 999_999) // 1_000_000))
+        set_alarm(&self.alarm, 0)
         with nogil:
-            count = epoll_wait(self.epoll_fd, self.events, EVENTS_MAX, self.linger_ms)
+            count = epoll_wait(self.epoll_fd, self.events, EVENTS_MAX, wait_ms)
             self.waited_ns += monotonic_ns() - now
         return count
 
@@ -189,8 +255,12 @@ cdef class Driver(Links):
             link = self.links.get(fd)
             if link is not None:
                 return self.serve_link(link, events)
-            self.listeners.accept(fd)
+            if fd == self.alarm.fd:
+                set_alarm(&self.alarm, 0)
+            else:
+                self.listeners.accept(fd)
             return 0
+        self.alert_sleepers()
         stream = connection.stream
         connection.last_used_ms = self.traffic.turn_ns // 1000000      # it has sent something, or read
         if events & EPOLLOUT:
@@ -211,10 +281,11 @@ cdef class Driver(Links):
             return 0 if count == NOTHING_YET else self.read_ended(connection, count)
         self.touch(connection)
         self.traffic.share_ns = self.share_ns // SHARES_MAX if connection.greedy else self.share_ns
-        self.node.current_client = connection
+        (<Running>self.node).current_client = connection
         cdef bint is_parked = connection.waiting
         connection.receive(self.buffer, count)
-        self.node.current_client, connection.greedy = None, connection.waiting == WAIT_SHARE
+        (<Running>self.node).current_client = None
+        connection.greedy = connection.waiting == WAIT_SHARE
         if not is_parked and (connection.waiting or self.brake.holds_back(connection, count)):
             if connection.waiting == WAIT_ROOM and self.traffic.slow_links == 0:
                 self.brake.note_waiter()
@@ -302,7 +373,8 @@ cdef class Driver(Links):
         if self.engine.layout != self.layout_seen:
             self.layout_seen = self.engine.layout
             self.background.step_soon()
-        self.call_for_behind()
+        if self.behind:
+            self.call_for_behind()
         return 0
 
     def send_messages(self):
@@ -383,14 +455,14 @@ cdef class Driver(Links):
             if connection.closed:
                 continue
             self.touch(connection)
-            self.node.current_client = connection
+            (<Running>self.node).current_client = connection
             before = connection.waiting
             try:
                 connection.resume_line()
             except Exception:
                 self.give_up(connection)
                 continue
-            self.node.current_client = None
+            (<Running>self.node).current_client = None
             if connection.waiting:
                 if before in (WAIT_REPLICAS, WAIT_LARGE):      # (else it stands in a list already)
                     self.park(connection)
@@ -410,7 +482,7 @@ cdef class Driver(Links):
 
     def finish_outside(self):
         self.finish()
-        self.note_turn(monotonic_ns())
+        self.end_turn()
 
     cdef int flush(self, Connection connection) except -1:
         """Send what the socket takes; what its client waits for may go on then."""
@@ -473,7 +545,7 @@ cdef class Driver(Links):
         """A bug or lack of memory while serving one client must not touch the others."""
         log.exception("serving %s failed, its connection is closed", connection)
         self.node.note_fault()
-        self.node.current_client = None
+        (<Running>self.node).current_client = None
         if connection is not None:
             self.close(connection)
 
@@ -540,7 +612,7 @@ cdef class Driver(Links):
         self.begin()
         self.resume_all(waiters)
         self.finish()
-        self.note_turn(monotonic_ns())
+        self.end_turn()
 
     cdef int resume_all(self, list waiters) except -1:
         cdef Connection connection
@@ -556,13 +628,13 @@ cdef class Driver(Links):
         if connection.closed:
             return 0
         self.touch(connection)
-        self.node.current_client = connection
+        (<Running>self.node).current_client = connection
         try:
             connection.resume()
         except Exception:
             self.give_up(connection)
             return 0
-        self.node.current_client = None
+        (<Running>self.node).current_client = None
         return self.go_on_or_park(connection)
 
     cdef int go_on_or_park(self, Connection connection) except -1:
@@ -678,7 +750,10 @@ cdef bint write_log(Driver driver) except -1:
     driver.log_clock()
     cdef uint64_t began_ns = monotonic_ns() if driver.engine.dirty() else 0
     try:
-        driver.store.commit()
+        if driver.store.callbacks:
+            driver.store.commit()
+        else:
+            driver.engine.commit()
     except Exception as error:
         driver.commit_failed(str(error))
         if driver.coordinator is not None:

@@ -37,6 +37,8 @@ cdef class Link:
     cdef object peers
     cdef object receiver               # of the centre relay, once that has used this link; or None
     cdef bint listed                   # driver: in the list of links with output
+    cdef uint64_t due_ns               # driver: when its unhurried frames must leave; 0: it has none
+    cdef bint has_news                 # since the driver last looked, a frame has come that is not routine
     cdef bint wrote                    # a version was stored since the driver last looked
     cdef bint drops_writes             # the memory has writes that the log lacks: see `handle`
     cdef readonly uint64_t frames_in, frames_out, bytes_in, bytes_out

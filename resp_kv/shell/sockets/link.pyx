@@ -102,6 +102,8 @@ cdef class Link:
         return 0
 
     cdef int dispatch(self, const Frame* frame, Coordinator coordinator) except -1:
+        if frame.kind not in (GOSSIP, STANDING, LEASE):
+            self.has_news = True
         if is_greeting(frame.kind):
             self.peers.greeted(self, chr(frame.kind), frame.body[:frame.body_bytes])
         elif not self.ready:

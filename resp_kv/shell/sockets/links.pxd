@@ -2,6 +2,7 @@ from cluster.requests.coordinator cimport Coordinator
 from engine.engine cimport Engine
 from libc.stdint cimport uint32_t, uint64_t
 from resp_kv.node.traffic cimport Traffic
+from resp_kv.shell.sockets.alarm cimport Alarm
 from resp_kv.shell.sockets.link cimport Link
 from resp_kv.shell.sockets.stream cimport Stream
 from resp_kv.shell.sockets.turns cimport Turns
@@ -29,7 +30,13 @@ cdef class Links(Turns):
     cdef uint64_t orders_logs_until_ms             # see links.pyx
     cdef int log_clock(self) except -1
     cdef int hold(self, object owner, Stream stream) except -1
-    cdef set unhurried                     # links with frames that no client waits for
+    cdef list unhurried                            # links with frames that no client waits for, by `due_ns`
+    cdef public dict campaigns                     # the elections that need ticks; None: nothing is ticked
+    cdef uint64_t tick_ns                          # when the requests are due for their next tick
+    cdef Alarm alarm                               # for `due_ns`, while no turn watches the time itself
+    cdef bint is_turning                           # `Driver.turn` is running
+    cdef uint64_t due_ns(self) noexcept
+    cdef int flush_overdue(self, uint64_t now) except -1
     cdef int flush_later(self, Link link) except -1
     cdef int touch_link(self, Link link) except -1
     cdef int serve_link(self, Link link, uint32_t events) except -1

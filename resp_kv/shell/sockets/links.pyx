@@ -22,6 +22,8 @@ import logging
 from cluster.bus.waits cimport note_busy_turn
 from cluster.bus.wire cimport Frame, take_frame
 from libc.errno cimport errno as c_errno
+from resp_kv.node.traffic cimport monotonic_ns
+from resp_kv.shell.sockets.alarm cimport set_alarm
 from resp_kv.shell.sockets.epoll cimport (
     EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, epoll_ctl, epoll_event,
 )
@@ -34,10 +36,10 @@ from engine.errors import WriteRefused
 
 log = logging.getLogger("resp_kv.links")
 
-UNHURRIED_S = 0.005
 CLOCK_KEY = b"\x40\x11"            # an empty record, stamped with the clock
 
 cdef enum:
+    UNHURRIED_NS = 5_000_000
     ORDERED_MS = 10_000            # for which the logs stay ordered after the last part of a transaction
 
 
@@ -134,7 +136,10 @@ cdef class Links(Turns):
             link.receive(self.buffer, count, self.coordinator)
         except Exception as error:
             self.fail_link(link, error)
-        if link.unsent_bytes:
+        if link.has_news:
+            link.has_news = False
+            self.alert_sleepers()
+        if link.out.unsent() and not (link.due_ns and link.fresh_bytes == link.out.unsent()):
             self.touch_link(link)
         return 0
 
@@ -186,6 +191,8 @@ cdef class Links(Turns):
         cdef list touched
         cdef bint held = (self.sync_always and self.engine.refused is None
                           and self.engine.written_position > self.engine.synced_position)
+        if not self.touched_links:
+            return 0
         touched, self.touched_links = self.touched_links, []
         for link in touched:
             link.listed = False
@@ -199,18 +206,26 @@ cdef class Links(Turns):
         return 0
 
     cdef int flush_later(self, Link link) except -1:
-        """Let what stands in a link leave with its next urgent frame, or after UNHURRIED_S."""
-        if not self.unhurried:
-            self.loop.call_later(UNHURRIED_S, self.flush_unhurried)
-        self.unhurried.add(link)
+        """Let what stands in a link leave with its next urgent frame, or after UNHURRIED_NS."""
+        if not link.due_ns:
+            link.due_ns = monotonic_ns() + UNHURRIED_NS
+            self.unhurried.append(link)
+            if not self.is_turning:
+                set_alarm(&self.alarm, self.due_ns())
         return 0
 
-    def flush_unhurried(self):
-        cdef Link link
-        links, self.unhurried = self.unhurried, set()
-        for link in links:
-            if not link.closed:
-                self.flush_link(link)
+    cdef int flush_overdue(self, uint64_t now) except -1:
+        """Call this between batches, when the log is written."""
+        while self.unhurried and (<Link>self.unhurried[0]).due_ns <= now:
+            self.flush_link(self.unhurried[0])
+        return 0
+
+    cdef uint64_t due_ns(self) noexcept:
+        """Return when frames or requests need a turn even if no socket is ready, or 0."""
+        cdef uint64_t flush_ns = (<Link>self.unhurried[0]).due_ns if self.unhurried else 0
+        if self.campaigns is None or not (self.coordinator.requests.under_way or self.campaigns):
+            return flush_ns
+        return min(flush_ns or self.tick_ns, self.tick_ns)
 
     def is_logged(self):
         """Whether all that was written is as durable as a reply promises."""
@@ -227,7 +242,10 @@ cdef class Links(Turns):
 
     cdef int flush_link(self, Link link) except -1:
         cdef int left
-        if link.connecting or link.stream is None or link.stream.held:
+        if link.due_ns:
+            link.due_ns = 0
+            self.unhurried.remove(link)
+        if link.closed or link.connecting or link.stream is None or link.stream.held:
             return 0
         if self.clock.now_ms < self.orders_logs_until_ms:
             self.clock.follow(self.engine.greatest_hlc)

@@ -16,7 +16,8 @@ cdef class Turns:
     cdef uint64_t[TURN_BUCKETS] turn_buckets       # turns by the power of two of their microseconds
     cdef readonly uint64_t longest_turn_usec, turns
     cdef readonly uint64_t longest_turn_cpu_usec   # with whatever the loop did since the turn before
-    cdef uint64_t cpu_ns                           # of this thread when the last turn ended; 0: none has
+    cdef uint64_t cpu_ns                           # of this thread at the last `note_cpu`; 0: there was none
+    cdef uint64_t unread_usec                      # for which turns have been busy since then
     cdef uint64_t turn_began
     cdef uint64_t waited_ns                        # of the turn under way, without work
     cdef readonly object sleepers                  # the periodic work that waits for a turn (periodic.py)
@@ -26,5 +27,6 @@ cdef class Turns:
     cdef public object after_pause                 # on a cluster: hears of a long time between two readings
     cdef int alert_sleepers(self) except -1
     cdef int note_turn(self, uint64_t now) except -1
+    cdef void note_cpu(self) noexcept
     cdef uint64_t read_clocks(self) except 0
     cdef int count_turn(self, uint64_t usec) except -1

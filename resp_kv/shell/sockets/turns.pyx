@@ -57,13 +57,18 @@ cdef class Turns:
         note_busy_turn(self.environment, self.turn_began + self.waited_ns, now)
         return self.count_turn((now - self.turn_began - self.waited_ns) // 1000)
 
-    cdef int count_turn(self, uint64_t usec) except -1:
-        """A turn that was busy for so long by the wall clock. Its CPU time tells our own share of that."""
-        cdef int bucket = 0
+    cdef void note_cpu(self) noexcept:
+        """The CPU time of a turn tells our own share of its length. Reading it is a system call."""
         cdef uint64_t cpu_ns = thread_cpu_ns()
         if self.cpu_ns:
             self.longest_turn_cpu_usec = max(self.longest_turn_cpu_usec, (cpu_ns - self.cpu_ns) // 1000)
         self.cpu_ns = cpu_ns
+        self.unread_usec = 0
+
+    cdef int count_turn(self, uint64_t usec) except -1:
+        """A turn that was busy for so long by the wall clock."""
+        cdef int bucket = 0
+        self.unread_usec += usec
         self.turns += 1
         if usec > self.longest_turn_usec:
             self.longest_turn_usec = usec

@@ -33,9 +33,11 @@ class Upkeep:
         served = list(active)
         active.clear()
         self.trim(served)
-        self.spool_idle()
+        if self.holders:
+            self.spool_idle()
         self.close_idle(served, CLOSED_A_SECOND // ticks_a_second)
-        self.close_slow_readers(self.rounds.next_clients(ticks_a_second))
+        if self.unsent:
+            self.close_slow_readers(self.rounds.next_clients(ticks_a_second))
 
     def forget(self, client: Any) -> None:
         self.unsent.pop(client.id, None)

@@ -47,6 +47,7 @@ def shell():
     shell.coordinator.requests.under_way = shell.membership.document.unsettled = 0
     shell.member.blocked.pending_pops.pops, shell.cluster_node.logs.campaigns = {}, {}
     shell.cluster_node.repairer.has_work_due.return_value = False
+    shell.cluster_node.is_calm.return_value = False
     shell.ticker = Ticker(Sleepers(shell.loop), shell.node, shell.cluster_node, shell.tick, shell.is_at_rest)
     shell.ticker.start()
     ticks_in(shell, 5000)
@@ -102,6 +103,29 @@ def test_it_does_not_rest_while_trouble_lasts(shell, trouble):
     trouble(shell)
     ticks_in(shell, 500)
     assert ticks_in(shell, 10_000) == 200
+
+
+def ticks_under_load(shell, ms):
+    shell.coordinator.requests.under_way = 1
+    shell.ticker.sleepers.alert()
+    return ticks_in(shell, ms)
+
+
+def test_a_calm_node_ticks_ten_times_a_second_under_load(shell):
+    shell.cluster_node.is_calm.return_value = True
+    ticks_under_load(shell, 1000)
+    assert ticks_under_load(shell, 1000) == 10
+    shell.cluster_node.is_calm.return_value = False
+    ticks_under_load(shell, 100)
+    assert ticks_under_load(shell, 1000) == 100
+
+
+def test_a_failure_ends_a_calm_at_once(shell):
+    shell.cluster_node.is_calm.return_value = True
+    ticks_under_load(shell, 1000)
+    shell.link_lost(MagicMock(member=-1), "closed")
+    shell.on_change(1, "up", "suspect")
+    assert ticks_in(shell, 0) == 1 and ticks_in(shell, 400) == 40
 
 
 @pytest.mark.parametrize("now_s, delay_s", [(7.0, 0.1), (7.001, 0.099), (7.099, 0.001)])

@@ -23,7 +23,7 @@ DOMINANCE = 9                  # a claim needs so many commands for each one at 
 NOISE = 100                    # smaller counts are not reported, and end no claim
 PAUSE_MS = 5000                # between a change and the next claim
 EXPIRY_MS = 3000               # of a report, and of the claim in it
-IDLE_MS = 60_000               # without commands for a leader; the claim ends then, when few notice it
+IDLE_MS = 60_000               # with no writes and few reads; the claim ends then, when few notice it
 MEMBERS_MAX = 8                # beyond that, a node has copies of too few partitions to gain much
 CLAIMS = 1                     # the flag
 
@@ -34,8 +34,8 @@ class Report(NamedTuple):
 
 
 class Affinity:
-    """Sets `roster.favoured`. A node claims that at `rate_min` commands a second that need a leader; 0 is
-    never."""
+    """Sets `roster.favoured`. A node claims that at `rate_min` commands a second that it cannot answer
+    alone; 0 is never. Plain ones count only while no member is distant."""
 
     def __init__(self, env: Any, roster: Any, replica: Any, gaps: Any) -> None:
         self.env, self.roster, self.replica, self.gaps, self.rate_min = env, roster, replica, gaps, 0
@@ -78,7 +78,7 @@ class Affinity:
         fading, self.counted_ms = FADING ** ((now_ms - self.counted_ms) / PERIOD_MS), now_ms
         commands, logged = self.roster.take_counts()
         self.commands, self.logged = self.commands * fading + commands, self.logged * fading + logged
-        if logged:
+        if logged or commands >= NOISE:
             self.busy_ms = now_ms
 
     def wants_claim(self, now_ms: int) -> bool:

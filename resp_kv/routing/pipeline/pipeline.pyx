@@ -637,7 +637,8 @@ cdef class Pipeline:
         pending.keys = key
         self.has_started = True
         self.coordinator.roster.commands += 1
-        self.coordinator.roster.logged_commands += pending.use == SOLE_USE
+        self.coordinator.roster.logged_commands += (
+            pending.use == SOLE_USE or not self.coordinator.roster.farthest_ms)
         self.writing += pending.use != READ_USE
         self.replies.add(pending)
         return 1

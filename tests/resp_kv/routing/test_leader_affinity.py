@@ -59,12 +59,19 @@ def test_the_node_with_the_clients_leads_and_forwards_nothing(nodes):
 
 
 @pytest.mark.parametrize("commands", [
-    {2: ["INCR n"] * (RATE // 4)}, {2: ["SET n 1", "GET n"] * RATE},
+    {2: ["INCR n"] * (RATE // 4)}, {0: ["GET n"] * (RATE // 2)},
     {2: ["INCR n"] * RATE, 1: ["INCR m"] * RATE}, {1: ["GET m"] * RATE, 2: ["INCR n"] * RATE}],
-    ids=["few", "plain", "spread", "readers elsewhere"])
+    ids=["few", "leased reads", "spread", "readers elsewhere"])
 def test_other_loads_leave_the_coordinators_alone(nodes, commands):
     load(nodes, commands)
     assert [node.coordinator.affinity.handovers for node in nodes] == [0] * 4
+
+
+@pytest.mark.parametrize(("round_trip_ms", "wanted"), [(0, 2), (70, -1)])
+def test_plain_commands_count_unless_a_member_is_distant(nodes, round_trip_ms, wanted):
+    nodes[2].timers.use_round_trips({3: round_trip_ms})
+    load(nodes, {2: ["SET n 1", "GET n"] * RATE})
+    assert favoured(nodes) == {wanted}
 
 
 def test_a_node_without_a_copy_changes_no_leader(nodes):

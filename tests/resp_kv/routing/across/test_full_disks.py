@@ -35,6 +35,7 @@ def test_a_refused_transaction_takes_nothing_of_the_reserve(cluster):
     client = prepare(cluster)
     client.pipeline(*LOOK)
     client.pipeline(*multi("GET x", "GET y"))
+    cluster.wait_ms(100)                   # a replica that missed a write would catch up later
     fill(cluster)
     before = stored_bytes(cluster)
     for commands in ORDER, multi("SET x 1", "SET y 1"), multi("DEL a", "GET b", "SET x 1"):

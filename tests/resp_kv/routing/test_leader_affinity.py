@@ -59,7 +59,7 @@ def test_the_node_with_the_clients_leads_and_forwards_nothing(nodes):
 
 
 @pytest.mark.parametrize("commands", [
-    {2: ["INCR n"] * (RATE // 4)}, {0: ["GET n"] * (RATE // 2)},
+    {2: ["INCR n"] * (RATE // 4)}, {0: ["GET n"] * RATE},
     {2: ["INCR n"] * RATE, 1: ["INCR m"] * RATE}, {1: ["GET m"] * RATE, 2: ["INCR n"] * RATE}],
     ids=["few", "leased reads", "spread", "readers elsewhere"])
 def test_other_loads_leave_the_coordinators_alone(nodes, commands):

@@ -73,7 +73,8 @@ def test_sharing_follows_the_load():
         assert not any(shared_at(cluster, node) for node in range(3))
 
 
-@pytest.mark.parametrize(("database", "write"), [(0, ("SET", "value")), (1, ("SET", "value")), (1, ("INCR",))])
+@pytest.mark.parametrize(("database", "write"), [
+    (0, ("SET", "value")), (1, ("SET", "value")), (1, ("INCR",))])
 def test_frequent_writes_wake_one_other_node_each(database, write):
     with simulated("aaa") as cluster:
         clients = [cluster.connect(cluster.replicas_of("any", 1)[0], database)]

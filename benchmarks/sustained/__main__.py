@@ -1,7 +1,7 @@
-"""A sustained load on far more data than memory: one node and three, beside Kvrocks with zstd.
+"""A sustained load on far more data than memory: one node beside Kvrocks with zstd, and three nodes.
 
     make bench-sustained
-    make bench-sustained ARGS="--only kvrocks spread --seconds 720 --rate 5000"
+    make bench-sustained ARGS="--only kvrocks one --seconds 720 --rate 5000"
     make bench-sustained ARGS="--only one --keys 500000 -- --compression none"
 
 The set-ups run one after the other. Progress goes to standard error, and the Markdown tables to standard

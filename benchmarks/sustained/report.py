@@ -1,4 +1,7 @@
-"""The figures as Markdown: a column for each set-up, and the goals, which are ratios to Kvrocks."""
+"""The figures as Markdown: a column for each set-up, and the goals, which are ratios to Kvrocks.
+
+Only one node is compared with it, since it keeps one copy. benchmarks/ycsb compares three with three.
+"""
 
 import math
 from collections.abc import Callable, Iterator, Mapping
@@ -7,10 +10,10 @@ from typing import NamedTuple
 from benchmarks.levels.table import figure
 from benchmarks.sustained.generator import Load, Result
 from benchmarks.sustained.measure import Phase, Run
-from benchmarks.sustained.setups import KVROCKS, ONE, SPREAD, STANDALONE, TITLES
+from benchmarks.sustained.setups import KVROCKS, ONE, TITLES
 
 SATURATED_SHARE = 0.97         # of the wanted rate
-CPU_GOALS = {ONE: 0.8, STANDALONE: 1.6, SPREAD: 1.6}
+CPU_GOALS = {ONE: 0.8}
 
 
 class Row(NamedTuple):
@@ -34,7 +37,7 @@ ROWS = (
     Row("mixed: write amplification", lambda run: amplification(run.mixed)),
     Row("both: write amplification", lambda run: amplification(run.fill, run.mixed), {ONE: 1.2}),
     Row("p50, ms", lambda run: run.latency.overall.p50),
-    Row("p99, ms", lambda run: run.latency.overall.p99, {STANDALONE: 0.5, SPREAD: 0.5}),
+    Row("p99, ms", lambda run: run.latency.overall.p99),
     Row("p99.9, ms", lambda run: run.latency.overall.p999),
     Row("p50 of reads, ms", lambda run: run.latency.reads.p50),
     Row("p99 of reads, ms", lambda run: run.latency.reads.p99),
@@ -48,17 +51,17 @@ def report(runs: Mapping[str, Run], load: Load) -> Iterator[str]:
     """Yield the lines. `runs` has the set-ups that were measured."""
     yield from table(runs)
     yield ""
-    if KVROCKS in runs and len(runs) > 1:
+    if KVROCKS in runs and ONE in runs:
         yield from goals(runs)
     else:
-        yield "The goals are ratios of resp-kv to Kvrocks, so they need a run of both."
+        yield "The goals are ratios of one node to Kvrocks, so they need a run of both."
     yield ""
     for setup, run in runs.items():
         yield from remarks(TITLES[setup], run.mixed.result, load)
 
 
 def table(runs: Mapping[str, Run]) -> Iterator[str]:
-    heading = "in brackets: Kvrocks = 1" if KVROCKS in runs else ""
+    heading = "in brackets: Kvrocks = 1" if KVROCKS in runs and ONE in runs else ""
     yield f"| {heading} | {' | '.join(TITLES[setup] for setup in runs)} |"
     yield "| --- |" + " ---: |" * len(runs)
     for row in ROWS:
@@ -69,7 +72,7 @@ def cell(row: Row, setup: str, runs: Mapping[str, Run]) -> str:
     value = row.value(runs[setup])
     if math.isnan(value):
         return "not measured"
-    if setup == KVROCKS or KVROCKS not in runs:
+    if setup != ONE or KVROCKS not in runs:
         return figure(value)
     return f"{figure(value)} ({value / row.value(runs[KVROCKS]):.2f})"
 

@@ -166,17 +166,16 @@ def test_each_second_has_its_own_reads_also_at_an_odd_rate():
 
 def test_goals_follow_the_ratios_to_kvrocks():
     lines = list(report({KVROCKS: run(), ONE: run(0.8, 6000), SPREAD: run(1.7)}, LOAD))
-    assert "| mixed: CPU, µs a command | 500 | 400 (0.80) | 850 (1.70) |" in lines
+    assert "| mixed: CPU, µs a command | 500 | 400 (0.80) | 850 |" in lines
     assert "| one node | mixed: CPU, µs a command | 0.80 | 0.8 | met |" in lines
     assert "| one node | both: write amplification | 1.50 | 1.2 | missed |" in lines
-    assert "| spread database | fill: CPU, µs a command | 1.70 | 1.6 | missed |" in lines
-    assert "| spread database | p99, ms | 1.00 | 0.5 | missed |" in lines
+    assert not any(line.startswith("| spread database |") for line in lines)
 
 
 def test_no_goal_is_met_with_wrong_replies_or_without_its_figure():
-    lines = list(report({KVROCKS: run(written_bytes=0), ONE: run(written_bytes=0),
-                         SPREAD: run(0.1, problem="a stale value")}, LOAD))
+    lines = list(report({KVROCKS: run(), ONE: run(0.1, problem="a stale value")}, LOAD))
     assert not any(line.endswith("| met |") for line in lines)
+    lines = list(report({KVROCKS: run(written_bytes=0), ONE: run(written_bytes=0)}, LOAD))
     assert "| one node | both: write amplification | nan | 1.2 | not judged |" in lines
 
 

@@ -20,7 +20,7 @@ from benchmarks.sustained.latency import Percentiles
 from benchmarks.sustained.measure import flush_memtables, settle, version_of
 from benchmarks.ycsb.generator import Generator
 from benchmarks.ycsb.loads import FULL_SPEED, Load
-from benchmarks.ycsb.stores import finish_first_repair, kept_cold
+from benchmarks.ycsb.stores import cache_tables, finish_first_repair, kept_cold
 from benchmarks.ycsb.usage import Usage, table_seconds, table_seconds_since
 
 LEAD_IN_SHARE = 0.4            # of a turn, and before it: leases may have ended while the store was idle
@@ -118,6 +118,8 @@ class Meter:
 
     def send(self, load: Load, operations: int, lead_in: int = 0) -> list[Usage]:
         """Return the usage after the lead-in, if there is one, and at the end."""
+        if not load.variant.is_cold:
+            cache_tables(self.store)
         usages: list[Usage] = []
         words = ["-l", lead_in, *self.generator.words(self.store, load, operations, seed=len(self.results))]
         self.results.append(self.generator.run(words, lambda: usages.append(Usage.of(self.store))))

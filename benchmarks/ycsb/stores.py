@@ -3,7 +3,7 @@
 import contextlib
 import os
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 
 from benchmarks.cluster.stores import NODES, Cluster, Store, kvrocks, wait_until
@@ -44,16 +44,22 @@ def finish_first_repair(store: Store) -> None:
         for fields in (node.info("cluster") for node in store.servers)))
 
 
+def cache_tables(store: Store) -> None:
+    """Read the store's tables into the page cache. Some virtual machines drop pages that lie idle."""
+    with open(os.devnull, "wb") as nowhere:
+        for table in open_tables(store):
+            os.sendfile(nowhere.fileno(), table, 0, os.fstat(table).st_size)
+
+
 @contextlib.contextmanager
 def kept_cold(store: Store) -> Iterator[None]:
     """Drop the store's tables from the page cache, again and again, since reads bring them back."""
     def keep_dropping() -> None:
         while not has_ended.wait(DROP_PERIOD_S):
-            drop_tables(folders)
+            drop_tables(store)
 
-    folders = [Path(server.directory) for server in store.servers]
     has_ended = threading.Event()
-    drop_tables(folders)
+    drop_tables(store)
     thread = threading.Thread(target=keep_dropping)
     thread.start()
     try:
@@ -63,8 +69,14 @@ def kept_cold(store: Store) -> Iterator[None]:
         thread.join()
 
 
-def drop_tables(folders: Sequence[Path]) -> None:
-    for folder in folders:
-        for table in folder.rglob("*.sst"):
+def drop_tables(store: Store) -> None:
+    for table in open_tables(store):
+        os.posix_fadvise(table, 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def open_tables(store: Store) -> Iterator[int]:
+    """Yield a descriptor for each table, which is open until the next is asked for."""
+    for server in store.servers:
+        for table in Path(server.directory).rglob("*.sst"):
             with contextlib.suppress(FileNotFoundError), table.open("rb") as file:
-                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+                yield file.fileno()

@@ -2,11 +2,12 @@
 
 A shared lease saves each read at this node a round trip, and adds one to each write that another node
 coordinates. So a partition has a *debt*, which those writes raise and reads lower. Sharing ends when the debt
-is at its limit, and begins again when it is paid. This needs no estimate of a rate, which the few commands
-that one of many partitions gets in a second would not allow.
+is at its limit, and begins again when it is paid.
 
-For the same reason, a node whose reads go to many partitions asks for the leases of all. Those that it
-coordinates are counted apart from the others, since a cluster client reads only the former.
+One of many partitions gets few commands in a second, so each also goes by what the others get. All debts
+follow the *trend* of how many partitions are written and how many are read, which no hot key can sway. And a
+node that reads many partitions asks for the leases of all. Those that it coordinates are counted apart, since
+a cluster client reads only those.
 
 docs/decisions/0092-waking-fewer-nodes.md has the alternatives.
 """
@@ -18,31 +19,29 @@ from cluster.quorum import levels
 
 cdef enum:
     DEBT_MAX = 16
-    CALM_MS = 500              # without any write of another node; all debts are cancelled then
+    TREND_MAX = 2
     BREADTH_MIN = 24           # the partitions that were used in each period, summed over about a second
 
 cdef int QUORUM = levels.QUORUM
 
 
-cdef int revise_demand(Leases leases, uint64_t now_ms, int fading_shift) except -1:
+cdef struct Breadth:           # partitions, since the last renewal
+    uint32_t own               # those in use that this node coordinates
+    uint32_t read, written     # of the others
+
+
+cdef int revise_demand(Leases leases, int fading_shift) except -1:
     """Take in the reads and writes since the last renewal. Earlier counts lose their share of
     2 ** -fading_shift."""
     cdef Held* held
     cdef int partition
-    cdef bint is_calm = now_ms >= leases.written_ms + CALM_MS
-    leases.own_breadth = faded(leases.own_breadth, fading_shift)
-    leases.other_breadth = faded(leases.other_breadth, fading_shift)
+    cdef Breadth breadth = breadth_of(leases)
+    cdef float trend = trend_of(breadth.read, leases.reads_a_write * breadth.written)
+    leases.own_breadth = faded(leases.own_breadth, fading_shift) + breadth.own
+    leases.other_breadth = faded(leases.other_breadth, fading_shift) + breadth.read
     for partition in range(leases.partitions):
         held = &leases.held[partition]
-        if (held.used or held.reads) and is_first(leases, leases.roster.plans[partition]):
-            leases.own_breadth += 1
-        elif held.reads:
-            leases.other_breadth += 1
-        if held.writes:
-            leases.written_ms = now_ms
-        if is_calm:
-            held.debt = 0
-        add_debt(held, leases.reads_a_write * held.writes - held.reads)
+        add_debt(held, trend + leases.reads_a_write * held.writes - held.reads)
         held.earlier_reads = faded(held.earlier_reads + held.reads, fading_shift)
         held.reads = held.writes = 0
     return 0
@@ -50,7 +49,9 @@ cdef int revise_demand(Leases leases, uint64_t now_ms, int fading_shift) except 
 
 cdef bint is_wanted_ahead(Leases leases, Plan plan) except -1:
     """Return whether a partition is likely to be used soon, because so many others are."""
-    if leases.own_breadth + leases.other_breadth < BREADTH_MIN or plan.near != plan.everywhere:
+    if leases.own_breadth + leases.other_breadth < BREADTH_MIN:
+        return False
+    if plan.mine < 0 or plan.near != plan.everywhere:
         return False
     return leases.other_breadth >= BREADTH_MIN or is_first(leases, plan)
 
@@ -69,6 +70,26 @@ cdef bint is_worth_sharing(Leases leases, Plan plan) noexcept:
 
 cdef bint is_first(Leases leases, Plan plan) except -1:
     return leases.roster.preferred(plan, QUORUM) == leases.roster.me
+
+
+cdef Breadth breadth_of(Leases leases) except *:
+    cdef Breadth breadth = Breadth(0, 0, 0)
+    cdef Held* held
+    cdef int partition
+    for partition in range(leases.partitions):
+        held = &leases.held[partition]
+        if not (held.used or held.reads or held.writes):
+            continue
+        if is_first(leases, leases.roster.plans[partition]):
+            breadth.own += held.used
+        else:
+            breadth.read += held.reads != 0
+            breadth.written += held.writes != 0
+    return breadth
+
+
+cdef inline float trend_of(float gain, float cost) noexcept:
+    return TREND_MAX * ((cost - gain) / (cost + gain) if cost else -1)
 
 
 cdef inline void add_debt(Held* held, float change) noexcept:

@@ -687,7 +687,7 @@ cdef int begin_renewal(Leases leases, uint64_t now_ms) except -1:
     to spare for rare ones."""
     cdef int partition
     cdef bint is_rare = (<Renewals>leases.renewals).is_large
-    revise_demand(leases, now_ms, 3 if leases.period_ms == RENEW_MS else 2)
+    revise_demand(leases, 3 if leases.period_ms == RENEW_MS else 2)
     leases.uses_marks = max(leases.uses_marks, 1) - 1
     if leases.limit.allows_long:
         leases.limit.tick(now_ms)

@@ -64,11 +64,11 @@ def test_a_cluster_client_forwards_nothing_and_shares_nothing():
 
 
 def test_sharing_follows_the_load():
-    with simulated("aaa", partitions=8) as cluster:
+    with simulated("aaa", partitions=256) as cluster:
         clients = [cluster.connect(node) for node in range(3)]
         for write_share, is_shared in ((0.05, True), (0.8, False), (0.05, True)):
-            cluster.load(clients, mix(write_share), 2000, pause_ms=5)
-            assert sum(shared_at(cluster, node) for node in range(3)) == 2 * 8 * is_shared
+            cluster.load(clients, mix(write_share), 3000, pause_ms=5)
+            assert sum(shared_at(cluster, node) for node in range(3)) == 2 * 256 * is_shared
         cluster.wait_ms(4000)
         assert not any(shared_at(cluster, node) for node in range(3))
 

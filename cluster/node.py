@@ -40,6 +40,7 @@ from cluster.placement.cluster_version import (
     OMITTED_BODIES,
     ONE_LOG_ACROSS_CENTRES,
     PATCHES,
+    QUOTED_ENTRIES,
 )
 from cluster.placement.document import DOCUMENT_FILE
 from cluster.placement.member import GONE
@@ -199,6 +200,7 @@ class ClusterNode(membership.Events):
         self.replica.indexes.allow_inventories(document.cluster_version >= INVENTORIES)
         self.shipping.cluster_version = document.cluster_version
         self.coordinator.env.store.allow_patches(document.cluster_version >= PATCHES)
+        self.coordinator.env.store.allow_quotations(document.cluster_version >= QUOTED_ENTRIES)
         self.coordinator.roster.centre_relay.sender.is_allowed = document.cluster_version >= CENTRE_RELAY
         self.repairer.use_plans(plans, document.assignments, document.dead)
         self.mender.on_loss()

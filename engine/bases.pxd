@@ -1,5 +1,5 @@
 from engine.entries.entry cimport Entry
-from engine.log.patch cimport Excerpt, PatchWriter
+from engine.log.patch cimport PatchWriter
 from engine.memory.memtable cimport Memtable
 from engine.memory.nodes cimport Node
 from libc.stdint cimport uint64_t
@@ -8,6 +8,6 @@ cdef struct Sequences:
     uint64_t first             # from which versions in the memtable may be bases
     uint64_t next              # of the record that is written
 
-cdef bint make_patch(PatchWriter patch, Memtable active, Sequences sequences, const Entry* e, Node* node,
-                     const Excerpt* excerpts, size_t count) except -1
+cdef bint make_patch(PatchWriter patch, Memtable active, Sequences sequences, const Entry* e,
+                     Node* node) except -1
 cdef const char* change_in_place(PatchWriter patch, Memtable active, Node* node) except? NULL

@@ -1,6 +1,7 @@
 from engine.entries.cursor cimport Cursor
 from engine.entries.entry cimport Entry
-from engine.log.patch cimport Excerpt, PatchWriter
+from engine.envelopes cimport Envelope, Envelopes
+from engine.log.patch cimport PatchWriter
 from engine.log.writer cimport LogWriter
 from engine.reading.records cimport RecordCache
 from engine.reading.view cimport View
@@ -15,7 +16,7 @@ cdef class Engine:
     cdef int lookup_from(self, const char* key, uint32_t key_bytes, uint64_t floor_hlc,
                          Entry* out) except -1
     cdef int add(self, const Entry* e) except -1
-    cdef int add_with_excerpts(self, const Entry* e, const Excerpt* excerpts, size_t count) except -1
+    cdef int add_envelope(self, Envelope envelope) except -1
     cdef int put_range_delete(self, const Entry* e, int32_t offset, uint8_t byte) except -1
     cpdef int commit(self) except -1
     cpdef bint dirty(self) noexcept
@@ -38,6 +39,7 @@ cdef class Engine:
     cdef LogWriter log
     cdef public bint writes_patches        # False keeps the log readable for releases before 0.4.0
     cdef PatchWriter patch
+    cdef readonly Envelopes envelopes
     cdef uint64_t first_base               # the sequence from which versions in the memtable may be bases
     cdef list unsynced                 # sealed LogWriters that are not known to be on the disk
     cdef uint64_t sequence             # of the last put

@@ -24,6 +24,7 @@ from engine.entries.batch cimport KEY_BYTES_MAX, PAIR_BYTES_MAX, Batch
 from engine.entries.entry cimport ABSENT, DELETE, NEEDS_DISK, RANGE_DELETE, Entry
 from engine.entries.range_deletes cimport is_drop
 from engine.entries.record cimport Record, make_record
+from engine.envelopes cimport Enclosure
 from engine.log.format cimport FRAME_BYTES_MAX, FRAME_HEADER_BYTES, RECORD_BYTES_MAX
 from engine.log.patch cimport base_bytes_min
 from engine.memory.memtable cimport Memtable
@@ -82,6 +83,7 @@ cdef class Engine:
         engine.records = RecordCache(engine.cache)
         engine.loads = Loads()
         engine.patch, engine.writes_patches = PatchWriter(), True
+        engine.envelopes = Envelopes()
         engine.unsynced = []
         engine.reads_remains = nowhere
         engine.workplace = Workplace(engine.path, options, disk or Disk(), engine.cache)
@@ -148,45 +150,29 @@ cdef class Engine:
     cdef int add(self, const Entry* e) except -1:
         """Into the pending frame and the memtable; ignored when the memtable has a newer version.
         Raises WriteRefused, and then nothing has happened."""
-        return self.add_with_excerpts(e, NULL, 0)
-
-    cdef int add_with_excerpts(self, const Entry* e, const Excerpt* excerpts, size_t count) except -1:
-        """`add` for a value whose ascending parts may resemble the values of other keys."""
         cdef uint64_t hash = key_hash(e.key, e.key_bytes)
-        cdef Memtable active = self.view.active
-        cdef Node* node = active.find(e.key, e.key_bytes, hash)
-        cdef const char* value
-        if self.refused is not None:
-            raise self.refused.with_traceback(None)
-        if e.key_bytes > KEY_BYTES_MAX or <uint64_t>e.key_bytes + e.value_bytes > PAIR_BYTES_MAX:
-            raise too_large()
-        if node != NULL and not active.supersedes(e, node):
+        cdef Node* node = self.view.active.find(e.key, e.key_bytes, hash)
+        if not admits(self, e, hash, node):
             return 0
-        if node == NULL:
-            self.records.drop(e.key, e.key_bytes, hash)
-        cdef Entry changed
-        cdef bint is_patched = e.value_bytes >= base_bytes_min and self.writes_patches and make_patch(
-            self.patch, active, Sequences(self.first_base, self.sequence + 1), e, node, excerpts, count,
-        ) and self.log.add_patch(e, self.patch)
-        cdef uint64_t used_bytes = active.bytes_used() if is_patched else 0
-        if not is_patched:
-            self.log.add(e, -1, 0)
-        elif (value := change_in_place(self.patch, active, node)) != NULL:
-            changed = e[0]
-            changed.value, e = value, &changed
-        self.sequence += 1
-        try:
-            active.put(node, e, hash, self.sequence)
-        except MemoryError:                # the log has a later version than the memtable
-            self.first_base = self.sequence + 1
-            raise
-        if is_patched:
-            active.unlogged_bytes += active.bytes_used() - used_bytes
-        if e.hlc > self.greatest_hlc:
-            self.greatest_hlc = e.hlc
-        if e.annotation > self.greatest_hlc:
-            self.greatest_hlc = e.annotation
-        return 0
+        if 2 * <size_t>e.value_bytes >= base_bytes_min and self.writes_patches:
+            return add_long(self, e, hash, node)
+        self.log.add(e, -1, 0)
+        return put_logged(self, e, hash, node)
+
+    cdef int add_envelope(self, Envelope envelope) except -1:
+        """`add` for a record that is only read after a restart (envelopes.pyx)."""
+        cdef Entry e = envelope.entry()
+        envelope.hash, envelope.sequence = key_hash(e.key, e.key_bytes), self.sequence + 1
+        cdef Node* node = self.view.active.find(e.key, e.key_bytes, envelope.hash)
+        if not admits(self, &e, envelope.hash, node):
+            return 0
+        cdef bint is_patched = self.envelopes.describe(
+            envelope, self.patch, self.view.active, Sequences(self.first_base, envelope.sequence))
+        if not (is_patched and self.writes_patches and self.log.add_patch(&e, self.patch)):
+            self.log.add(&e, -1, 0)
+        e.value_bytes = 0
+        put_logged(self, &e, envelope.hash, node)
+        return self.envelopes.hold(envelope)
 
     cdef int put_range_delete(self, const Entry* e, int32_t offset, uint8_t byte) except -1:
         """`e` is a RANGE_DELETE with the start as its key and the end as its value; ignored when one is
@@ -227,7 +213,7 @@ cdef class Engine:
         self.frame_sequence = self.sequence + 1
         self.written_position = self.log.end_position()
         if self.view.sealed is None and (
-            self.view.active.bytes_used() * 2 >= self.memtable_bytes
+            (self.view.active.bytes_used() + self.envelopes.held_bytes) * 2 >= self.memtable_bytes
             or self.written_position - self.log_start + self.view.active.unlogged_bytes
             + self.log.rebuilt_bytes // REBUILT_PER_LOG_BYTE >= self.log_bytes_max
         ):
@@ -261,7 +247,7 @@ cdef class Engine:
             raise self.refused.with_traceback(None)
         if self.folder is None:
             self.check_open()
-        used = self.view.active.bytes_used()
+        used = self.view.active.bytes_used() + self.envelopes.held_bytes
         if self.view.sealed is not None:
             used += self.view.sealed.bytes_used()
         if used >= self.memtable_bytes or self.view.tables.level0_count >= self.level0_tables_stop:
@@ -339,6 +325,7 @@ cdef class Engine:
             return False
         if view.active.count == 0 and not self.unflushed_ranges():
             return False
+        self.envelopes.move_into(view.active)
         log = self.workplace.make_log(self.written_position)
         log.begin()
         if self.log.file is not None:
@@ -746,6 +733,55 @@ cdef class Engine:
 
     def __exit__(self, *failure):
         self.close()
+
+
+cdef inline bint admits(Engine engine, const Entry* e, uint64_t hash, Node* node) except -1:
+    """Return whether a version is newer than what is at its key's node. Raises WriteRefused."""
+    if engine.refused is not None:
+        raise engine.refused.with_traceback(None)
+    if e.key_bytes > KEY_BYTES_MAX or <uint64_t>e.key_bytes + e.value_bytes > PAIR_BYTES_MAX:
+        raise too_large()
+    if node != NULL:
+        return engine.view.active.supersedes(e, node)
+    engine.records.drop(e.key, e.key_bytes, hash)
+    return True
+
+
+cdef int add_long(Engine engine, const Entry* e, uint64_t hash, Node* node) except -1:
+    """Log and store an admitted version that may become a patch."""
+    cdef Memtable active = engine.view.active
+    cdef Sequences sequences = Sequences(engine.first_base, engine.sequence + 1)
+    cdef Enclosure enclosure = engine.envelopes.find(e) if engine.envelopes.held_bytes else None
+    cdef bint is_described = enclosure is not None and engine.envelopes.describe_value(
+        enclosure, engine.patch, active, node, sequences)
+    cdef bint is_patched = (is_described or (
+        e.value_bytes >= base_bytes_min and make_patch(engine.patch, active, sequences, e, node)
+    )) and engine.log.add_patch(e, engine.patch)
+    cdef uint64_t used_bytes = active.bytes_used()
+    cdef Entry stored = e[0]
+    cdef const char* value
+    if not is_patched:
+        engine.log.add(e, -1, 0)
+    elif (value := change_in_place(engine.patch, active, node)) != NULL:
+        stored.value = value
+    put_logged(engine, &stored, hash, node)
+    if is_patched and not (is_described and enclosure.patch is None):      # the log shows what is quoted
+        active.unlogged_bytes += active.bytes_used() - used_bytes
+    if enclosure is not None:
+        enclosure.sequence = engine.sequence
+    return 0
+
+
+cdef inline int put_logged(Engine engine, const Entry* e, uint64_t hash, Node* node) except -1:
+    """Put the version that was logged last into the memtable."""
+    engine.sequence += 1
+    try:
+        engine.view.active.put(node, e, hash, engine.sequence)
+    except MemoryError:                    # the log has a later version than the memtable
+        engine.first_base = engine.sequence + 1
+        raise
+    engine.greatest_hlc = max(engine.greatest_hlc, e.hlc, e.annotation)
+    return 0
 
 
 def nowhere(key):

@@ -140,7 +140,11 @@ cdef int replay_frame(frame, path, replay, Decoder decoder) except -1:
             ), replay.flushed_sequence)
         elif is_patched:
             try:
-                decoder.apply(&e, sequence, frame_offset)
+                quoted = decoder.unquote(&e, sequence)
+                if quoted is None:
+                    decoder.apply(&e, sequence, frame_offset)
+                else:
+                    store(memtable, &e, key_hash(e.key, e.key_bytes), sequence)
             except ValueError as error:
                 raise DamagedFile(path, frame_offset, str(error)) from None
         else:

@@ -109,7 +109,7 @@ cdef class KeptEntries:
         if frame.body[0] != PATCHED_FORMAT:
             raise BadFrame("a chosen entry has a body without patches")
         try:
-            body = rebuilt_body(Span(frame.body, frame.body_bytes), self.coordinator.replica, self.bases)
+            body = rebuilt_body(Span(frame.body, frame.body_bytes), self.coordinator.replica, self.bases, [])
             if body is None:
                 return None
             (head, records), *others = split_entries(body)

@@ -14,7 +14,7 @@ from cluster.commits.entries cimport BodyWriter, EntryHead, new_writer, open_bod
 from cluster.commits.leader cimport Leader
 from cluster.commits.log cimport ReplicaLog, member_in
 from cluster.commits.lookahead cimport DEPTHS, prefetch_log
-from cluster.commits.patched_entries cimport PATCHED_FORMAT, heads_in, rebuilt_body
+from cluster.commits.patched_entries cimport PATCHED_FORMAT, heads_in, long_values, rebuilt_body
 from cluster.quorum.plan cimport Plan
 from cluster.requests.coordinator cimport Coordinator
 from cluster.storage.replica cimport COLD, slot_of
@@ -64,14 +64,15 @@ cdef int receive_entries(CommitLogs logs, int member, object link, const Frame* 
 @cython.final
 @cython.no_gc
 cdef class Append:
-    """One frame while it is received. Its versions stay where they are."""
+    """One frame while it is received. Its versions stay in its body."""
 
     cdef CommitLogs logs
     cdef Coordinator coordinator
     cdef int member
     cdef const Frame* frame
-    cdef bytes rebuilt                     # the body, if the frame's has patches
-    cdef bint lacks_base                   # then that has no records
+    cdef bytes body                        # without patches
+    cdef list patched                      # the LongValues of the frame's patches, or None
+    cdef bint lacks_base                   # then the body has no records
     cdef Buffer entry_bytes, change_bytes  # hold the two arrays
     cdef Received* entries
     cdef Change* changes
@@ -108,11 +109,13 @@ cdef class Append:
     cdef Input open(self) except *:
         cdef Span body = Span(self.frame.body, self.frame.body_bytes)
         if not body.size or body.at[0] != PATCHED_FORMAT:
-            return open_body(body.at, body.size)
-        self.rebuilt = rebuilt_body(body, self.coordinator.replica, self.logs.kept.bases)
-        if self.rebuilt is None:
-            self.rebuilt, self.lacks_base = heads_in(body), True
-        return open_body(self.rebuilt, len(self.rebuilt))
+            self.body = body.at[:body.size]
+        else:
+            self.patched = []
+            self.body = rebuilt_body(body, self.coordinator.replica, self.logs.kept.bases, self.patched)
+        if self.body is None:
+            self.body, self.lacks_base = heads_in(body), True
+        return open_body(self.body, len(self.body))
 
     cdef int parse_changes(self, Received* entry) except -1:
         cdef Input records = entry.records
@@ -181,12 +184,18 @@ cdef class Append:
         if stored and self.logs.slots.store.is_full and not self.frame.header.flags & RECOVERED:
             self.logs.full_disks.admit_here(self.new_versions())
         if stored == self.count:
-            return self.logs.slots.fill(self.rebuilt or self.frame.body[:self.frame.body_bytes], versions)
-        cdef BodyWriter writer = new_writer(stored, len(self.rebuilt or b"") + self.frame.body_bytes)
+            return self.fill_slot(self.body, versions, self.patched)
+        cdef BodyWriter writer = new_writer(stored, len(self.body))
         for entry in self.entries[:self.count]:
             if entry.is_new and entry.count:
                 writer.add_records(&entry.head, entry.records)
-        return self.logs.slots.fill(writer.finish(), versions) if stored else -1
+        return self.fill_slot(writer.finish(), versions, None) if stored else -1
+
+    cdef int fill_slot(self, bytes body, Py_ssize_t versions, list patched) except -1:
+        cdef list values = long_values(body, self.logs.slots.store, patched)
+        if values is None:
+            return self.logs.slots.fill(body, versions)
+        return self.logs.slots.fill_long(body, versions, values)
 
     cdef list new_versions(self):
         cdef Received* entry

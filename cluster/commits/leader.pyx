@@ -35,7 +35,8 @@ from cluster.bus.wire cimport (
 )
 from cluster.centre_relay.fanout cimport ask_replicas
 from cluster.commits.entries cimport BodyWriter, new_writer
-from cluster.commits.patched_entries cimport is_changed_value, patch_of, patched_body
+from cluster.commits.patched_entries cimport (
+    LongValue, find_patch, is_changed_value, is_long, long_values, patched_body)
 from cluster.leases.grants cimport held_ms, length_in
 from cluster.quorum.need cimport bits
 from cluster.quorum.tally cimport Tally
@@ -44,6 +45,7 @@ from cluster.requests.request cimport Sink
 from cluster.requests.spares cimport Spares
 from cluster.requests.write cimport LOGGED_STAMP, PERHAPS_STORED
 from cluster.storage.flush_records cimport flushed_database, is_flush_key
+from cluster.storage.store cimport Store
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport state_of
 
@@ -236,12 +238,9 @@ cdef class Leader:
 
     cdef int stage(self, Entry entry) except -1:
         cdef Version change
-        cdef Py_ssize_t patched_bytes_min = self.log.slots.store.patched_bytes_min
         for change in entry.changes:
             if change.subkey is not None:
                 break
-            if 0 < patched_bytes_min <= len(change.value):
-                self.add_patch(entry, change)
             self.staged[change.key] = change
             entry.staged_count += 1
         if flush_records_in(entry, self.is_recovering):
@@ -254,20 +253,7 @@ cdef class Leader:
         return 0
 
     cdef int add_patch(self, Entry entry, Version change) except -1:
-        """Make a patch for the Version that is staged next. Followers have its base if they keep the entries
-        that they log, or apply them at once, which they do if there are at most two."""
-        cdef Row row
-        change.lend(&row)
-        if bits(self.voters) > 3 and not self.log.slots.omits_bodies:
-            return 0
-        if self.is_recovering or self.env.monotonic_ms < self.whole_until_ms or (
-                not is_changed_value(&row, self.log.slots.store.patched_bytes_min)):
-            return 0
-        patch = patch_of(change, self.staged.get(change.key), self.log.slots.store)
-        if patch is not None:
-            entry.patches = entry.patches or {}
-            entry.patches[entry.staged_count] = patch
-        return 0
+        raise NotImplementedError
 
     cdef int advance(self) except -1:
         """Answer the proposers of all entries that have ended and have none before them."""
@@ -661,7 +647,7 @@ cdef int propose(list entries, int level, uint32_t timeout_ms, Proposer proposer
             leader.election.logs.full_disks.admit(
                 first.plan, leader.level, [change for entry in entries for change in entry.changes])
         if versions:
-            slot = leader.log.slots.fill(body, versions)
+            slot = fill_slot(entries, body, versions)
         for entry in entries:
             entry.leader.log.append(&entry.head, slot)
     except StoreError:
@@ -681,6 +667,43 @@ cdef int propose(list entries, int level, uint32_t timeout_ms, Proposer proposer
         entry.companions = entries
         leader.writes.commits.add(entry.request)
     return 0
+
+
+cdef int fill_slot(list entries, bytes body, Py_ssize_t versions) except -1:
+    """Find the patches of entries that are not staged yet, and store their body. Return its slot."""
+    cdef Entry entry, first = entries[0]
+    cdef list values = long_values(body, first.leader.log.slots.store, None)
+    cdef Py_ssize_t taken = 0
+    if values is None:
+        return first.leader.log.slots.fill(body, versions)
+    if values:
+        for entry in entries:
+            taken = add_patches(entry, values, taken)
+    return first.leader.log.slots.fill_long(body, versions, values)
+
+
+cdef Py_ssize_t add_patches(Entry entry, list values, Py_ssize_t taken) except -1:
+    """Complete an entry's LongValues, which begin at `taken`, and return where they end. Followers have the
+    base of a patch if they keep the entries that they log, or apply them at once, as up to two do."""
+    cdef Leader leader = entry.leader
+    cdef Store store = leader.log.slots.store
+    cdef bint sends_patches = (bits(leader.voters) <= 3 or leader.log.slots.omits_bodies) and (
+        not leader.is_recovering and leader.env.monotonic_ms >= leader.whole_until_ms)
+    cdef Version change
+    cdef LongValue value
+    cdef Py_ssize_t index
+    for index, change in enumerate(entry.changes):
+        sends_patches &= change.subkey is None
+        if not is_long(len(change.value), store):
+            continue
+        value, taken = values[taken], taken + 1
+        value.text = change.value
+        change.lend(&value.change.row)
+        if sends_patches and is_changed_value(&value.change.row, store.patched_bytes_min) and (
+                patch := find_patch(value, change.key, leader.staged.get(change.key), store)) is not None:
+            entry.patches = entry.patches or {}
+            entry.patches[index] = patch
+    return taken
 
 
 cdef int send(list entries, bytes body) except -1:

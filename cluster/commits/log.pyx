@@ -31,13 +31,10 @@ from struct import Struct
 
 from cluster.commits.entries import join_entries, split_entries, tail_versions, upgraded
 from cluster.commits.entries cimport open_body, take_entry
-from cluster.commits.patched_entries cimport find_quotations
 from cluster.errors import StoreError
 from cluster.leases.grants cimport UNDECIDED
-from cluster.storage.store cimport Quotation
 from cluster.versions.dating import earliest_hlc
 from cluster.versions.fields cimport Input
-from cluster.versions.parcels cimport Buffer
 from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
@@ -63,7 +60,7 @@ cdef class Slots:
         self.env, self.store, self.clock = env, env.store, env.clock
         self.bodies, self.found, self.first_free = [], {}, -1
         while True:
-            stamp, record = self.store.fetch_stamped(SLOT_PREFIX + len(self.bodies).to_bytes(4, "big"))
+            stamp, record = self.store.fetch_stamped(slot_key(len(self.bodies)))
             if record is None:
                 break
             slot = self.add(stamp, upgraded(record, slot_shift))
@@ -99,16 +96,20 @@ cdef class Slots:
     cdef int fill(self, bytes body, Py_ssize_t versions) except -1:
         """Store entries and return their slot, which the caller releases when the logs have linked it. They
         are refused unless there is room to apply their `versions`, too. Raises StoreError."""
-        if len(body) > SMALL_BYTES_MAX or self.store.is_full:
-            self.store.set_aside(1 + versions, 2 * len(body) + APPLIED_BYTES * versions)
-        else:
-            self.store.room()
-        if self.first_free < 0:
-            self.release(self.add(0, b""))
-        cdef int slot = self.first_free
+        cdef int slot = free_slot_for(self, body, versions)
         self.write(slot, body)
-        self.first_free, self.table[slot].uses = self.table[slot].next, 1
-        return slot
+        return occupy(self, slot)
+
+    def fill_long(self, bytes body, Py_ssize_t versions, list values):
+        """`fill` for a body with these LongValues, which the store then need not log a second time."""
+        cdef int slot = free_slot_for(self, body, versions)
+        cdef uint64_t stamp = next_stamp(self, slot)
+        if needs_parts(self, slot, body):
+            self.write_parts(slot, body)
+        else:
+            self.store.keep_entries(slot_key(slot), stamp, body, values)
+            note_written(self, slot, stamp, body)
+        return occupy(self, slot)
 
     cdef int release(self, int slot) except -1:
         if self.table[slot].uses <= 0:
@@ -118,6 +119,7 @@ cdef class Slots:
             self.table[slot].next, self.first_free = self.first_free, slot
             self.table[slot].is_stale = len(<bytes>self.bodies[slot]) != 0
             self.stale_count += self.table[slot].is_stale
+            release_record(self, slot)
             if len(<bytes>self.bodies[slot]) > SMALL_BYTES_MAX:        # nobody reads a free slot's body
                 self.bodies[slot] = b""
         return 0
@@ -139,7 +141,7 @@ cdef class Slots:
         starts = range(0, len(body), PART_BYTES) if len(body) > PART_BYTES else ()
         for number, start in enumerate(starts):
             self.store.keep(part_key(slot, generation, number), stamp, body[start:start + PART_BYTES])
-        self.store.keep(SLOT_PREFIX + (<object>slot).to_bytes(4, "big"), stamp,
+        self.store.keep(slot_key(slot), stamp,
                         PARTS.pack(IN_PARTS, generation, len(starts)) if starts else body)
         self.stale_count -= before.is_stale
         self.table[slot] = Slot(stamp, before.uses, before.next, len(starts), generation, False)
@@ -150,34 +152,61 @@ cdef class Slots:
         return 0
 
     cdef int write(self, int slot, bytes body) except -1:
-        """The stamp always grows, so a wrong clock cannot hide a later record. It is also later than the
-        entries' versions, so a restore to an earlier point in time leaves the entries out."""
-        cdef uint8_t[6] key = [SLOT_PREFIX[0], SLOT_PREFIX[1],
-                               slot >> 24 & 255, slot >> 16 & 255, slot >> 8 & 255, slot & 255]
+        cdef bytes key = slot_key(slot)
         cdef Row row
-        if self.table[slot].parts or len(body) > <Py_ssize_t>PART_BYTES:
+        if needs_parts(self, slot, body):
             return self.write_parts(slot, body)
         row.value, row.value_bytes = PyBytes_AS_STRING(body), <uint32_t>PyBytes_GET_SIZE(body)
-        row.hlc, row.actor, row.tombstone = max(self.table[slot].stamp + 1, self.clock.last), 0, False
+        row.hlc, row.actor, row.tombstone = next_stamp(self, slot), 0, False
         row.expiry.word = row.annotation = 0
-        if 0 < self.store.patched_bytes_min <= row.value_bytes:
-            write_quoting(self.store, <const char*>key, &row, body)
-        else:
-            self.store.write(<const char*>key, 6, &row)
-        self.stale_count -= self.table[slot].is_stale
-        self.table[slot].stamp, self.table[slot].is_stale, self.bodies[slot] = row.hlc, False, body
-        return 0
+        self.store.write(key, len(key), &row)
+        if self.table[slot].uses:
+            release_record(self, slot)
+        return note_written(self, slot, row.hlc, body)
 
 
-cdef int write_quoting(Store store, const char* key, const Row* row, bytes body) except -1:
-    """Write a slot so that the store logs only what its long values have changed."""
-    cdef Buffer found = Buffer(NULL, 0, 0)
-    cdef size_t count
-    try:
-        count = find_quotations(body, store.patched_bytes_min, &found)
-        return store.write_quoting(key, 6, row, <const Quotation*>found.at, count)
-    finally:
-        free(found.at)
+cdef int free_slot_for(Slots slots, bytes body, Py_ssize_t versions) except -1:
+    if len(body) > SMALL_BYTES_MAX or slots.store.is_full:
+        slots.store.set_aside(1 + versions, 2 * len(body) + APPLIED_BYTES * versions)
+    else:
+        slots.store.room()
+    if slots.first_free < 0:
+        slots.release(slots.add(0, b""))
+    return slots.first_free
+
+
+cdef inline int occupy(Slots slots, int slot) except -1:
+    slots.first_free, slots.table[slot].uses = slots.table[slot].next, 1
+    return slot
+
+
+cdef inline bint needs_parts(Slots slots, int slot, bytes body) except -1:
+    return slots.table[slot].parts != 0 or len(body) > <Py_ssize_t>PART_BYTES
+
+
+cdef inline uint64_t next_stamp(Slots slots, int slot) except 0:
+    """The stamp always grows, so a wrong clock cannot hide a later record. It is also later than the entries'
+    versions, so a restore to an earlier point in time leaves the entries out."""
+    return max(slots.table[slot].stamp + 1, slots.clock.last)
+
+
+cdef inline int note_written(Slots slots, int slot, uint64_t stamp, bytes body) except -1:
+    slots.stale_count -= slots.table[slot].is_stale
+    slots.table[slot].stamp, slots.table[slot].is_stale, slots.bodies[slot] = stamp, False, body
+    return 0
+
+
+cdef inline int release_record(Slots slots, int slot) except -1:
+    """Tell the store that a body, which may have come through `fill_long`, is not needed any more."""
+    if 0 < slots.store.patched_bytes_min <= <size_t>len(<bytes>slots.bodies[slot]):
+        slots.store.release_entries(slot_key(slot))
+    return 0
+
+
+cdef bytes slot_key(int slot):
+    cdef uint8_t[6] key = [SLOT_PREFIX[0], SLOT_PREFIX[1],
+                           slot >> 24 & 255, slot >> 16 & 255, slot >> 8 & 255, slot & 255]
+    return (<char*>key)[:6]
 
 
 def read_terms(store, int groups):
@@ -363,7 +392,7 @@ cdef class ReplicaLog:
 
 
 def part_key(slot, generation, number):
-    return SLOT_PREFIX + slot.to_bytes(4, "big") + bytes([generation]) + number.to_bytes(2, "big")
+    return slot_key(slot) + bytes([generation]) + number.to_bytes(2, "big")
 
 
 cdef void* grown(void* array, int* capacity, size_t item_bytes) except NULL:

@@ -1,6 +1,7 @@
+cimport cython
 from cluster.storage.replica cimport Replica
 from cluster.storage.store cimport Span, Store
-from cluster.versions.parcels cimport Buffer
+from cluster.versions.parcels cimport Change
 from cluster.versions.row cimport Row
 from cluster.versions.version cimport Version
 
@@ -8,11 +9,26 @@ cdef enum:
     PATCHED_FORMAT = 3
 
 
-cdef bytes patch_of(Version change, Version staged, Store store)
+@cython.final
+cdef class LongValue:
+    cdef Change change                     # it borrows from the body, or its value from `text`
+    cdef bytes text                        # the copy of the value that this node will apply, or None
+    cdef size_t start                      # of the value in the body
+    cdef bytes patch                       # or None
+    cdef Row base                          # of that, as `logged_base` or else the store has lent it
+    cdef Version logged_base               # a version of an earlier entry, or None
+
+
+cdef list long_values(bytes body, Store store, list patched)
+cdef bytes find_patch(LongValue value, bytes key, Version staged, Store store)
 cdef bytes patched_body(bytes body, list patches)
 cdef bytes heads_in(Span patched)
-cdef bytes rebuilt_body(Span patched, Replica replica, dict bases)
-cdef size_t find_quotations(bytes body, size_t bytes_min, Buffer* found) except? 0
+cdef bytes rebuilt_body(Span patched, Replica replica, dict bases, list values)
+
+
+cdef inline bint is_long(size_t size, Store store) noexcept:
+    """Return whether it pays to log a value of this size only once."""
+    return 0 < store.patched_bytes_min <= 2 * size
 
 
 cdef inline bint is_changed_value(const Row* row, size_t bytes_min) noexcept:

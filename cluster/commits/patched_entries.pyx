@@ -9,17 +9,20 @@ kept (chosen_entries.pyx) or stored of that key, and both its dot and the patch'
 Replicas may hold different bytes under one dot, and values that contain CRCs of their own may differ with
 equal checksums.
 
-A follower rebuilds the whole body before it does anything else. So slots, votes and all that follows know
+A follower rebuilds the whole body before it does anything else. So votes and all that follows know
 nothing of patches. If a base is different, or not in memory, the follower answers GAP to the entries that
 `heads` names, a body without records, and the leader sends them again whole.
+
+Only the leader searches for a patch. Each replica hands it to its store with the entry, as a LongValue.
 """
 
+cimport cython
 from cluster.commits.entries cimport BodyWriter, EntryHead, new_writer, open_body, take_entry
 from cluster.placement.keys cimport is_stored_key
-from cluster.storage.store cimport FOUND, Quotation
+from cluster.storage.store cimport FOUND
 from cluster.versions.expiry cimport has_expiry
 from cluster.versions.fields cimport Dot, Input, pass_text, put_dot, put_number, take_dot, take_number
-from cluster.versions.parcels cimport Change, reserve, unpack
+from cluster.versions.parcels cimport Buffer, reserve, unpack
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport uint8_t, uint64_t
 from libc.stdlib cimport free
@@ -35,18 +38,60 @@ cdef enum:
     DOT_BYTES = 16
 
 
-cdef bytes patch_of(Version change, Version staged, Store store):
-    """Return a patch against the key's staged Version, or else against one that was stored lately. Return
-    None if there is neither, or a patch saves too little."""
-    cdef Row base
-    cdef char[DOT_BYTES] dot
-    if staged is not None:
-        staged.lend(&base)
-    elif not store.read_recent(change.key, &base):
+@cython.final
+@cython.no_gc
+@cython.freelist(256)
+cdef class LongValue:
+    """A value in a body, with what the store needs in order to log it once (Store.keep_entries)."""
+
+
+cdef list long_values(bytes body, Store store, list patched):
+    """Return a LongValue for each value of a whole body that `is_long`, or None if the body is too short to be
+    quoted. `patched` has those that `rebuilt_body` has begun, or is None."""
+    if not 0 < store.patched_bytes_min <= <size_t>len(body):
         return None
-    put_dot(dot, Dot(base.hlc, base.actor))
-    patch = store.patch_for(Span(base.value, base.value_bytes), change.value)
-    return None if patch is None else dot[:DOT_BYTES] + patch
+    cdef Input source = open_body(body, len(body)), records
+    cdef EntryHead head
+    cdef Change change
+    cdef LongValue value
+    cdef Py_ssize_t taken = 0
+    cdef size_t start
+    cdef list values = []
+    while source.at < source.end:
+        take_entry(&source, &head, &records)
+        while is_long(records.end - records.at, store):
+            unpack(&records, &change.key, &change.key_bytes, &change.row)
+            if not is_long(change.row.value_bytes, store):
+                continue
+            start = change.row.value - PyBytes_AS_STRING(body)
+            value = patched[taken] if patched and taken < len(patched) else None
+            if value is not None and value.start == start and (
+                    value.change.row.value_bytes == change.row.value_bytes):
+                taken += 1
+            else:
+                value = LongValue.__new__(LongValue)
+            value.change, value.start = change, start
+            values.append(value)
+    return values
+
+
+cdef bytes find_patch(LongValue value, bytes key, Version staged, Store store):
+    """Give a value a patch against the key's staged Version, or else against one that was stored lately, and
+    return that as it is sent. Return None if there is neither, or a patch saves too little."""
+    if staged is not None:
+        staged.lend(&value.base)
+    elif not store.read_recent(key, &value.base):
+        return None
+    if not is_long(value.base.value_bytes, store):
+        return None
+    value.patch = store.patch_for(Span(value.base.value, value.base.value_bytes), value.text)
+    if value.patch is None:
+        return None
+    value.logged_base = staged
+    cdef bytes sent = PyBytes_FromStringAndSize(NULL, <Py_ssize_t>DOT_BYTES + len(value.patch))
+    put_dot(PyBytes_AS_STRING(sent), Dot(value.base.hlc, value.base.actor))
+    memcpy(PyBytes_AS_STRING(sent) + DOT_BYTES, PyBytes_AS_STRING(value.patch), len(value.patch))
+    return sent
 
 
 cdef bytes patched_body(bytes body, list patches):
@@ -88,9 +133,10 @@ cdef bytes heads_in(Span patched):
     return (<const char*>heads.at)[:heads.end - heads.at]
 
 
-cdef bytes rebuilt_body(Span patched, Replica replica, dict bases):
+cdef bytes rebuilt_body(Span patched, Replica replica, dict bases, list values):
     """Return the whole body, or None if a base is missing. `bases` has the Versions, by stored key, that the
-    replica has logged and not applied. Raises Malformed."""
+    replica has logged and not applied. `values` gets a LongValue for each patch. Raises Malformed."""
+    cdef LongValue value
     cdef Input source = behind_format(patched), literal, patch
     pass_text(&source, &literal)
     cdef uint64_t left = take_number(&source), key_bytes, size
@@ -114,45 +160,34 @@ cdef bytes rebuilt_body(Span patched, Replica replica, dict bases):
         pass_text(&source, &patch)
         if size > left:
             raise Malformed("a patched value is longer than its entries")
-        if not rebuild_value(replica, bases, Span(at - key_bytes, key_bytes), patch, at, size):
+        value = rebuild_value(replica, bases, Span(at - key_bytes, key_bytes), patch, at, size)
+        if value is None:
             return None
+        value.start, value.change.row.value_bytes = at - PyBytes_AS_STRING(body), size
+        values.append(value)
         at, left = at + size, left - size
 
 
-cdef bint rebuild_value(Replica replica, dict bases, Span key, Input patch, char* out, size_t size) except -1:
-    cdef Row base
+cdef LongValue rebuild_value(Replica replica, dict bases, Span key, Input patch, char* out, size_t size):
+    """Return the patch and its base, or None unless the result has the checksum that the leader found."""
+    cdef LongValue value = LongValue.__new__(LongValue)
+    cdef Row* base = &value.base
     cdef Dot dot
     cdef Version kept = bases.get(key.at[:key.size]) if bases else None
     take_dot(&patch, &dot)
     try:
         if kept is not None and kept.hlc == dot.hlc and kept.actor == dot.actor:
-            kept.lend(&base)
-        elif replica.read(key.at, key.size, &base) != FOUND or base.hlc != dot.hlc or base.actor != dot.actor:
-            return False
+            kept.lend(base)
+            value.logged_base = kept
+        elif replica.read(key.at, key.size, base) != FOUND or base.hlc != dot.hlc or base.actor != dot.actor:
+            return None
     except StoreError:
-        return False
+        return None
     if base.tombstone and has_expiry(base.expiry):
         reached("the base of a patch is a marker")
-    return replica.store.apply_patch(Span(base.value, base.value_bytes),
-                                     Span(<const char*>patch.at, patch.end - patch.at), out, size)
-
-
-cdef size_t find_quotations(bytes body, size_t bytes_min, Buffer* found) except? 0:
-    """Append a Quotation for each changed value in a whole body, and return their number."""
-    cdef Input source = open_body(body, len(body)), records
-    cdef EntryHead head
-    cdef Change change
-    while source.at < source.end:
-        take_entry(&source, &head, &records)
-        while <size_t>(records.end - records.at) >= bytes_min:
-            unpack(&records, &change.key, &change.key_bytes, &change.row)
-            if is_changed_value(&change.row, bytes_min):
-                reserve(found, sizeof(Quotation))
-                (<Quotation*>(found.at + found.used))[0] = Quotation(
-                    Span(change.key, change.key_bytes), change.row.value - PyBytes_AS_STRING(body),
-                    change.row.value_bytes)
-                found.used += sizeof(Quotation)
-    return found.used // sizeof(Quotation)
+    value.patch = (<const char*>patch.at)[:patch.end - patch.at]
+    return value if replica.store.apply_patch(
+        Span(base.value, base.value_bytes), Span(value.patch, len(value.patch)), out, size) else None
 
 
 cdef bytes heads_of(bytes body, size_t count):

@@ -40,6 +40,7 @@ SHARED_LEVELS = 4
 INVENTORIES = 4
 CENTRE_RELAY = 4
 OMITTED_BODIES = 4
+QUOTED_ENTRIES = 4             # release 0.4.0 would read an entire entry again for each value in it
 GATHERED_STEPS = 4
 DIGESTS_IN_FETCH = 4
 REPEATED_EXPIRY_VOTES = 4

@@ -30,6 +30,19 @@ cdef class Store:
         quotations ascend."""
         raise NotImplementedError
 
+    def keep_entries(self, bytes key, uint64_t hlc, bytes body, list values):
+        """`keep` for a record that is only read after a restart, and whose ascending LongValues
+        (commits/patched_entries.pxd) will be written under their own keys. Raises WriteRefused."""
+        raise NotImplementedError
+
+    def release_entries(self, bytes key):
+        """A restart may find an empty value in place of what `keep_entries` has stored under this key."""
+        raise NotImplementedError
+
+    def allow_quotations(self, bint are_allowed):
+        """Say whether the log may hold a value as a range of such a record."""
+        raise NotImplementedError
+
     def allow_patches(self, bint are_allowed):
         """Say whether the log may hold patches, which the releases before cluster version 3 cannot read."""
         raise NotImplementedError

@@ -4,7 +4,7 @@ The library is Google's, with the processor's own instructions where it has them
 its package came without it, a table does, at a tenth of the speed.
 """
 
-from libc.stdint cimport uint8_t, uintptr_t
+from libc.stdint cimport uint8_t, uint64_t, uintptr_t
 
 from engine.coding.libraries import addresses, crc32c_library
 
@@ -12,11 +12,34 @@ ctypedef uint32_t (*extend_t)(uint32_t crc, const void* at, size_t size) noexcep
 
 cdef object library = crc32c_library()
 cdef uint32_t[256] table
+cdef uint32_t[4][256] powers               # [i][n] is x ** (8 * n * 256 ** i); the highest bit stands for 1
 cdef extend_t extend = by_table
 
 
 cdef uint32_t crc32c(const void* at, size_t size) noexcept nogil:
     return extend(0, at, size)
+
+
+cdef uint32_t crc32c_joined(uint32_t first, uint32_t second, uint32_t second_bytes) noexcept nogil:
+    """Return the checksum of two texts in a row, given that of each."""
+    cdef int i
+    for i in range(4):
+        if second_bytes >> 8 * i & 255:
+            first = product(first, powers[i][second_bytes >> 8 * i & 255])
+    return first ^ second
+
+
+cdef uint32_t product(uint32_t one, uint32_t other) noexcept nogil:
+    """Multiply two polynomials, modulo that of the checksum."""
+    cdef uint64_t wide = 0, fourth_bits = 0x1111111111111111
+    cdef int i, j
+    for i in range(4):                     # with three zeros between bits, no carry reaches the next one
+        for j in range(4):
+            wide ^= ((one & fourth_bits << i) * (other & fourth_bits << j)) & fourth_bits << (i + j & 3)
+    wide <<= 1
+    for i in range(4):
+        wide = table[wide & 0xFF] ^ (wide >> 8)
+    return <uint32_t>wide
 
 
 cdef uint32_t by_table(uint32_t crc, const void* at, size_t size) noexcept nogil:
@@ -37,7 +60,18 @@ cdef void fill_table() noexcept:
         table[i] = value
 
 
+cdef void fill_powers() noexcept:
+    cdef uint32_t step = 1 << 23           # x ** 8
+    cdef int i, n
+    for i in range(4):
+        powers[i][0] = <uint32_t>1 << 31
+        for n in range(1, 256):
+            powers[i][n] = product(powers[i][n - 1], step)
+        step = product(powers[i][255], step)
+
+
 fill_table()
+fill_powers()
 if library is not None:
     extend = <extend_t><uintptr_t>addresses(library, ["crc32c_extend"])["crc32c_extend"]
 
@@ -45,3 +79,8 @@ if library is not None:
 def both_ways(bytes raw):
     """The checksum by the library, if there is one, and by the table: for a test."""
     return extend(0, <const char*>raw, len(raw)), by_table(0, <const char*>raw, len(raw))
+
+
+def in_two_parts(bytes first, bytes second):
+    """The checksum of both in a row, joined from their own: for a test."""
+    return crc32c_joined(crc32c(<char*>first, len(first)), crc32c(<char*>second, len(second)), len(second))

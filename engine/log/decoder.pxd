@@ -23,6 +23,8 @@ cdef class Rebuilt:
 cdef class Decoder:
     cdef object read
     cdef Buffer places             # of the whole values that may be bases, by ascending sequence
+    cdef Rebuilt quoted            # the last of these that was read for a patch of another key, or None
+    cdef bint fills_gaps           # zeros stand for a missing base of another key
     cdef dict rebuilt              # key -> Rebuilt, where its last record is a patch
     cdef uint8_t[FILTER_BYTES] filter      # not 0 at the hashes of those keys
     cdef object resident           # the same for those in memory, the oldest first
@@ -30,10 +32,11 @@ cdef class Decoder:
     cdef object directory, overflow
     cdef uint64_t overflow_end
     cdef int note_whole(self, const Entry* e, uint64_t hash, uint64_t sequence, uint64_t offset) except -1
+    cdef bytes unquote(self, Entry* e, uint64_t sequence)
     cdef Rebuilt apply(self, const Entry* e, uint64_t sequence, uint64_t frame_offset)
     cdef const Entry* checked(self, Rebuilt value) except NULL
     cdef int forget(self, bytes key) except -1
-    cdef Rebuilt base(self, bytes key, uint64_t sequence)
+    cdef Rebuilt base(self, bytes key, uint64_t sequence, bint is_foreign)
     cdef int bring_in(self, Rebuilt value) except -1
     cdef int keep(self, Rebuilt value) except -1
     cdef int move_out(self, Rebuilt value) except -1

@@ -18,8 +18,9 @@ from engine.coding.murmur cimport key_hash
 from engine.entries.entry cimport RANGE_DELETE
 from engine.log.format cimport FRAME_HEADER_BYTES, is_patch, read_record
 from engine.log.patch cimport (
-    BASE, Piece, base_bytes_min, open_patch, put_piece, stays_in_place, take_piece)
+    BASE, COPY, Piece, base_bytes_min, open_patch, put_piece, stays_in_place, take_piece)
 from libc.stdint cimport int32_t
+from libc.string cimport memset
 
 from engine.files.disk_scratch import ScratchFile
 
@@ -55,7 +56,8 @@ cdef class Decoder:
 
     def records(self, frame, on_loss=None):
         """Yield the records of a Frame as `read_records` gives them, with whole values. If `on_loss` is
-        given, it is called with the key and the reason for a value that cannot be rebuilt."""
+        given, it is called with the key and the reason for a value that cannot be rebuilt. The sound parts
+        of an envelope still serve as bases then, so that the loss of one value does not spread to others."""
         cdef bytes records = frame.records
         cdef const char* start = records
         cdef const char* at = start
@@ -65,18 +67,22 @@ cdef class Decoder:
         cdef uint8_t byte
         cdef Entry e
         cdef bint is_patched
+        self.fills_gaps = on_loss is not None
         while at < end:
             offset, byte, is_patched = -1, 0, is_patch(at)
             sequence += 1
             if (at := read_record(at, end, &e, &offset, &byte)) == NULL:
                 raise ValueError("the frame's checksum is right, its records are not")
             if is_patched:
+                value = None
                 try:
-                    e = self.checked(self.apply(&e, sequence, frame.offset))[0]
+                    value = self.apply(&e, sequence, frame.offset)
+                    e = self.checked(value)[0]
                 except ValueError as error:
                     if on_loss is None:
                         raise
-                    self.forget(e.key[:e.key_bytes])
+                    if value is None:
+                        self.forget(e.key[:e.key_bytes])
                     on_loss(e.key[:e.key_bytes], str(error))
                     continue
             elif e.kind != RANGE_DELETE:
@@ -91,6 +97,27 @@ cdef class Decoder:
             append(&self.places, &place, sizeof(place))
         return self.forget(e.key[:e.key_bytes]) if self.rebuilt and self.filter[hash % FILTER_BYTES] else 0
 
+    cdef bytes unquote(self, Entry* e, uint64_t sequence):
+        """Take a patch that is one range of another key's whole record, as if it were a whole record itself.
+        Return its value, which `e` then borrows. Return None, and do nothing, for any other patch."""
+        cdef Patch patch = open_patch(Bytes(e.value, e.value_bytes))
+        cdef Piece base, copy
+        take_piece(&patch, &base)
+        if base.kind != BASE or not base.text.size:
+            return None
+        take_piece(&patch, &copy)
+        cdef const Place* place = find_place(&self.places, sequence - base.number)
+        if place == NULL or copy.kind != COPY or patch.at != patch.end or copy.text.size != patch.size or (
+                copy.number > place.size or patch.size > place.size - copy.number):
+            return None
+        cdef uint64_t offset = place.offset + copy.number
+        cdef bytes text = self.read(patch.size, offset)
+        if crc32c(<const char*>text, len(text)) != patch.checksum:
+            raise ValueError("wrong checksum of a patched value")
+        e.value, e.value_bytes = text, len(text)
+        self.note_whole(e, key_hash(e.key, e.key_bytes), sequence, offset)
+        return text
+
     cdef Rebuilt apply(self, const Entry* e, uint64_t sequence, uint64_t frame_offset):
         """Take a record whose value is a patch. Its checksum is compared by `checked`."""
         cdef bytes key = e.key[:e.key_bytes]
@@ -102,13 +129,19 @@ cdef class Decoder:
         while patch.at < patch.end:
             take_piece(&patch, &piece)
             if piece.kind == BASE:
-                base = self.base(piece.text.at[:piece.text.size] or key, sequence - piece.number)
+                base = self.base(piece.text.at[:piece.text.size] or key, sequence - piece.number,
+                                 piece.text.size != 0)
                 continue
             if value is None:
                 value = base if is_in_place and base is not None else Rebuilt.__new__(Rebuilt)
                 if value is base:
                     self.forget(key)
                 reserve(&value.text, max(patch.size, value.text.used + 1) - value.text.used)
+            if self.fills_gaps and base is None and piece.kind == COPY and (
+                    piece.text.size <= patch.size - done):
+                memset(value.text.at + done, 0, piece.text.size)
+                done += piece.text.size
+                continue
             done = put_piece(&piece, text_of(base), value.text.at, done, patch.size)
         if value is None or done != patch.size:
             raise ValueError("a patch is shorter than it says")
@@ -137,18 +170,25 @@ cdef class Decoder:
             self.resident_bytes -= value.text.used
         return 0
 
-    cdef Rebuilt base(self, bytes key, uint64_t sequence):
-        """Return the value that the record with this sequence gave a key."""
+    cdef Rebuilt base(self, bytes key, uint64_t sequence, bint is_foreign):
+        """Return the value that the record with this sequence gave a key, or None for a gap. A base that
+        `is_foreign` to its patch is not changed, and often serves the next patches, too."""
         cdef Rebuilt value = self.rebuilt.get(key)
         if value is not None and value.sequence == sequence:
             self.bring_in(value)
             return value
+        if is_foreign and self.quoted is not None and self.quoted.sequence == sequence:
+            return self.quoted
         cdef const Place* place = find_place(&self.places, sequence)
+        if place == NULL and is_foreign and self.fills_gaps:
+            return None
         if place == NULL:
             raise ValueError("the base of a patch is missing")
         cdef bytes text = self.read(place.size, place.offset)
         value = Rebuilt.__new__(Rebuilt)
         append(&value.text, <const char*>text, len(text))
+        if is_foreign:
+            self.quoted, value.sequence = value, sequence
         return value
 
     # -- the budget ---------------------------------------------------------------------------

@@ -23,10 +23,6 @@ cdef struct Patch:                 # an opened one
     const char* at                 # the next piece
     const char* end
 
-cdef struct Excerpt:               # a part of a value that probably resembles the value of another key
-    Bytes key
-    size_t start, size
-
 cdef size_t base_bytes_min
 
 
@@ -37,9 +33,12 @@ cdef class PatchWriter:
     cdef size_t described          # bytes of the value that the pieces so far stand for
     cdef size_t copied             # of these, by copies
     cdef bint is_in_place          # all copies are from the key's own value, and stay at their offsets
+    cdef bint find(self, Bytes value, Bytes base, uint64_t age) except -1
     cdef int begin(self, Bytes value) except -1
-    cdef bint add_base(self, size_t start, size_t size, Bytes base, Bytes key, uint64_t age) except -1
-    cdef bint finish(self) except -1
+    cdef int name_base(self, Bytes key, uint64_t age) except -1
+    cdef int add_copies(self, Patch patch, size_t start, size_t base_start) except -1
+    cdef bint saves_enough(self) noexcept
+    cdef bint finish_with(self, uint32_t checksum) except -1
     cdef int add_copy(self, size_t start, size_t size, size_t offset) except -1
     cdef int add_literal(self, size_t end) except -1
     cdef int add_piece(self, int kind, size_t count, const char* text) except -1

@@ -28,12 +28,14 @@ cdef enum:
     HEADER_BYTES = 96              # the same for values that begin differently
     FAILED_SEARCHES_MAX = 2
     CHUNK_BYTES = 1024
+    SHORT_CHUNK_BYTES = 128
     KEPT_ROOM_BYTES = 64 << 10
     RESULT_BYTES_MAX = 1 << 26
     NOWHERE = -1
 
-# No shorter value is patched or is a base. Readers of the log rely on that, so it is part of the format.
+# No shorter value is a base. Readers of the log rely on that, so it is part of the format.
 cdef size_t base_bytes_min = 1024
+cdef uint64_t search_count = 0
 
 
 def patch_from(size_t size):
@@ -44,12 +46,30 @@ def patch_from(size_t size):
     return former
 
 
+def searches():
+    """Return how often this process has compared two values in order to find a patch."""
+    return search_count
+
+
 @cython.final
 cdef class PatchWriter:
-    """`begin`, then `add_base` for ascending parts of the value, then `finish`. The patch is in `out`."""
+    """Either `find`, or `begin`, then bases and their copies for ascending parts of the value, and
+    `finish_with`. The patch is in `out`."""
 
     def __dealloc__(self):
         discard(&self.out)
+
+    cdef bint find(self, Bytes value, Bytes base, uint64_t age) except -1:
+        """Describe a value by an earlier one of its key. Return False unless that saves half of it."""
+        global search_count
+        cdef Matcher matcher = new_matcher(value, base)
+        cdef Match match
+        search_count += 1
+        self.begin(value)
+        self.name_base(Bytes(NULL, 0), age)
+        while next_match(&matcher, &match):
+            self.add_copy(match.start, match.size, match.offset)
+        return 2 * self.copied >= value.size and self.finish_with(crc32c(value.at, value.size))
 
     cdef int begin(self, Bytes value) except -1:
         if self.out.room > KEPT_ROOM_BYTES:
@@ -58,31 +78,30 @@ cdef class PatchWriter:
         self.value, self.is_in_place = value, True
         return self.add_number(value.size)
 
-    cdef bint add_base(self, size_t start, size_t size, Bytes base, Bytes key, uint64_t age) except -1:
-        """Describe a part of the value by a base. Return False, and change nothing, unless that saves half of
-        the part."""
-        cdef size_t used = self.out.used, described = self.described, copied = self.copied
-        cdef Matcher matcher = new_matcher(Bytes(self.value.at + start, size), base)
-        cdef Match match
-        cdef bint is_in_place = key.size == 0
-        while next_match(&matcher, &match):
-            if self.copied == copied:
-                self.add_piece(BASE, key.size, key.at)
-                self.add_number(age)
-            self.add_copy(start + match.start, match.size, match.offset)
-            is_in_place &= start + match.start == match.offset
-        if 2 * (self.copied - copied) < size:
-            self.out.used, self.described, self.copied = used, described, copied
-            return False
-        self.is_in_place &= is_in_place
-        return True
+    cdef int name_base(self, Bytes key, uint64_t age) except -1:
+        self.is_in_place &= key.size == 0
+        self.add_piece(BASE, key.size, key.at)
+        return self.add_number(age)
 
-    cdef bint finish(self) except -1:
-        """Return whether the patch saves at least a quarter of the whole value."""
-        if self.copied == 0 or 4 * self.copied < self.value.size:
-            return False
+    cdef int add_copies(self, Patch patch, size_t start, size_t base_start) except -1:
+        """Take over a sound patch with one base. Its result begins at `start` in this value, and its base at
+        `base_start` in the one that was named last."""
+        cdef Piece piece
+        while patch.at < patch.end:
+            take_piece(&patch, &piece)
+            if piece.kind == COPY:
+                self.add_copy(start, piece.text.size, base_start + piece.number)
+            if piece.kind != BASE:
+                start += piece.text.size
+        return 0
+
+    cdef bint saves_enough(self) noexcept:
+        """Return whether at least a quarter of the value is copied."""
+        return self.copied != 0 and 4 * self.copied >= self.value.size
+
+    cdef bint finish_with(self, uint32_t checksum) except -1:
+        """Return whether the patch is shorter than the value, which has this checksum."""
         self.add_literal(self.value.size)
-        cdef uint32_t checksum = crc32c(self.value.at, self.value.size)
         append(&self.out, &checksum, CHECKSUM_BYTES)
         return self.out.used < self.value.size
 
@@ -91,6 +110,7 @@ cdef class PatchWriter:
         self.add_piece(COPY, size, NULL)
         self.described += size
         self.copied += size
+        self.is_in_place &= start == offset
         return self.add_number(offset)
 
     cdef int add_literal(self, size_t end) except -1:
@@ -175,6 +195,8 @@ cdef inline size_t common_prefix(const char* one, const char* other, size_t size
     cdef size_t at = 0
     while at + CHUNK_BYTES <= size and memcmp(one + at, other + at, CHUNK_BYTES) == 0:
         at += CHUNK_BYTES
+    while at + SHORT_CHUNK_BYTES <= size and memcmp(one + at, other + at, SHORT_CHUNK_BYTES) == 0:
+        at += SHORT_CHUNK_BYTES
     while at + 8 <= size and load64(one + at) == load64(other + at):
         at += 8
     while at < size and one[at] == other[at]:
@@ -258,8 +280,7 @@ cdef bint rebuild(Patch patch, Bytes base, char* out) except -1:
 def make_patch(bytes base not None, bytes value not None):
     """Return a patch that turns one value into another, or None if that does not pay."""
     cdef PatchWriter writer = PatchWriter()
-    writer.begin(Bytes(value, len(value)))
-    if writer.add_base(0, len(value), Bytes(base, len(base)), Bytes(NULL, 0), 0) and writer.finish():
+    if writer.find(Bytes(value, len(value)), Bytes(base, len(base)), 0):
         return writer.out.at[:writer.out.used]
     return None
 

@@ -15,7 +15,7 @@ FLOORS = {
     ),
     "engine": (
         "errors options", "coding", "entries", "files", "log memory", "tables", "reading",
-        "workplace garbage bases", "steps", "replay", "recovery", "engine",
+        "workplace garbage bases", "steps envelopes", "replay", "recovery", "engine",
         "rescue short_ranges staging batch disk record snapshot",
     ),
     "resp_kv": (

@@ -125,8 +125,8 @@ class DiskSpace:
         with what patches have added."""
         memtables = [one for one in (self.engine.view.active, self.engine.view.sealed) if one is not None]
         log_bytes = self.engine.written_position - self.engine.manifest.state.position
-        return int(min(sum(one.bytes for one in memtables),
-                       log_bytes + sum(one.unlogged_bytes for one in memtables)))
+        return int(self.engine.envelopes.held_bytes + min(
+            sum(one.bytes for one in memtables), log_bytes + sum(one.unlogged_bytes for one in memtables)))
 
     def step_bytes(self) -> int:
         self.measure_tables()

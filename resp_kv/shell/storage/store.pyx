@@ -8,16 +8,17 @@ the log, or as one table if it has outgrown memory. The memtables are flushed be
 since compactions and checkpoints rely on all that is in memory being newer than the tables.
 """
 
+from cluster.commits.patched_entries cimport LongValue
 from cluster.placement.keys cimport BUCKET_PREFIX_BYTES, PREFIX_BYTES, SLOTS
 from cluster.storage.hidden_keys cimport HIDDEN_KEY_BYTES, is_part_key
-from cluster.storage.store cimport PREFETCH_MAX, Quotation, Span
+from cluster.storage.store cimport PREFETCH_MAX, Span
 from cluster.versions.head cimport is_head
 from cluster.versions.summary cimport is_summarized
-from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from engine.coding.murmur cimport key_hash
 from engine.entries.entry cimport DELETE, FOUND, PUT, RANGE_DELETE, Entry
 from engine.entries.record cimport Record
-from engine.log.patch cimport Bytes, Excerpt, Patch, base_bytes_min, open_patch, rebuild
+from engine.envelopes cimport Enclosure, Envelope, sequence_of_loan
+from engine.log.patch cimport Bytes, Patch, base_bytes_min, open_patch, rebuild
 from engine.memory.nodes cimport prefix_of
 from engine.staging cimport lend
 from libc.stdint cimport uint32_t, uint64_t
@@ -172,22 +173,21 @@ cdef class EngineStore(Store):
         except engine_errors.EngineError as error:
             raise refused(error) from None
 
-    cdef int write_quoting(self, const char* key, uint32_t key_bytes, const Row* row,
-                           const Quotation* quotations, size_t count) except -1:
-        cdef Entry entry = entry_of(key, key_bytes, row)
-        cdef Excerpt* excerpts = <Excerpt*>PyMem_Malloc(count * sizeof(Excerpt))
-        cdef size_t i
-        if excerpts == NULL:
-            raise MemoryError
-        for i in range(count):
-            excerpts[i] = Excerpt(bytes_of(quotations[i].key), quotations[i].start, quotations[i].size)
-        self.largest_value_bytes = max(self.largest_value_bytes, row.value_bytes)
+    def keep_entries(self, bytes key, uint64_t hlc, bytes body, list values):
+        cdef Envelope envelope = Envelope.__new__(Envelope)
+        envelope.key, envelope.hlc, envelope.value = key, hlc, body
+        envelope.enclosures = [enclosure_of(value, self.engine) for value in values]
+        self.largest_value_bytes = max(self.largest_value_bytes, <uint32_t>len(body))
         try:
-            return self.engine.add_with_excerpts(&entry, excerpts, count)
+            self.engine.add_envelope(envelope)
         except engine_errors.EngineError as error:
             raise refused(error) from None
-        finally:
-            PyMem_Free(excerpts)
+
+    def release_entries(self, bytes key):
+        self.engine.envelopes.release(key)
+
+    def allow_quotations(self, bint are_allowed):
+        self.engine.envelopes.are_quoted = are_allowed
 
     def allow_patches(self, bint are_allowed):
         self.engine.writes_patches = are_allowed
@@ -201,9 +201,9 @@ cdef class EngineStore(Store):
         return True
 
     cdef bytes patch_for(self, Span base, bytes value):
-        self.patch.begin(Bytes(value, len(value)))
-        self.patch.add_base(0, len(value), bytes_of(base), Bytes(NULL, 0), 0)
-        return self.patch.out.at[:self.patch.out.used] if self.patch.finish() else None
+        if not self.patch.find(Bytes(value, len(value)), bytes_of(base), 0):
+            return None
+        return self.patch.out.at[:self.patch.out.used]
 
     cdef bint apply_patch(self, Span base, Span patch, char* out, size_t size) except -1:
         cdef Patch opened
@@ -613,6 +613,20 @@ cdef class EngineStore(Store):
 cdef inline Entry entry_of(const char* key, uint32_t key_bytes, const Row* row) noexcept:
     return Entry(key, key_bytes, row.value, row.value_bytes, row.hlc, row.actor, row.expiry.word,
                  row.annotation, DELETE if row.tombstone else PUT)
+
+
+cdef Enclosure enclosure_of(LongValue value, Engine engine):
+    cdef Enclosure enclosure = Enclosure.__new__(Enclosure)
+    enclosure.entry = entry_of(value.change.key, value.change.key_bytes, &value.change.row)
+    enclosure.owner, enclosure.start, enclosure.patch = value.text, value.start, value.patch
+    if value.patch is None:
+        return enclosure
+    cdef Entry base = entry_of(value.change.key, value.change.key_bytes, &value.base)
+    if value.logged_base is None:
+        enclosure.base_sequence = sequence_of_loan(engine.view.active, &base)
+    else:
+        enclosure.base = engine.envelopes.find(&base)
+    return enclosure
 
 
 cdef inline int note_write(EngineStore store, const Entry* entry) except -1:

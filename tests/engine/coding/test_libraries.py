@@ -2,13 +2,14 @@
 
 import ctypes
 import ctypes.util
+import random
 
 import google_crc32c
 import pytest
 import zstandard
 
 from engine.coding import libraries
-from engine.coding.crc32c import both_ways
+from engine.coding.crc32c import both_ways, in_two_parts
 from engine.coding.zstd import Compressor, Dictionary
 from engine.tables.block import read_stored
 
@@ -78,3 +79,10 @@ def test_a_trained_dictionary_is_taken():
     dictionary = zstandard.train_dictionary(1024, samples).as_bytes()
     assert Dictionary(dictionary) is not None
     assert Compressor(1, dictionary) is not None
+
+
+def test_two_checksums_join_to_that_of_both_texts():
+    draw = random.Random(1)
+    for size in (*range(600), 65_535, 65_536, 1_234_567, (1 << 24) + 257):
+        first, second = draw.randbytes(draw.randrange(40)), draw.randbytes(size)
+        assert in_two_parts(first, second) == google_crc32c.value(first + second)

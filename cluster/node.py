@@ -261,7 +261,7 @@ class ClusterNode(membership.Events):
                 self.hint_review.tick(now_ms)
 
     def is_calm(self):
-        """Return whether ten ticks a second are enough, beside those of `Coordinator.tick_requests`: no
+        """Return whether five ticks a second are enough, beside those of `Coordinator.tick_requests`: no
         member is missing or far away, and no part waits for a tick to take its next step."""
         document, standings, coordinator = self.document, self.standings, self.coordinator
         return (document is not None and document.is_at_rest and not document.unsettled
@@ -269,7 +269,7 @@ class ClusterNode(membership.Events):
                 and self.env.steady_ms() >= coordinator.leases.distant_ms
                 and not (standings.demoted or standings.reviews.welcomes or self.register.wishes
                          or self.gathering.offers or self.repairer.rate.later or self.mender.work
-                         or coordinator.behind.requests or coordinator.behind.frames))
+                         or self.repairer.has_backlog or coordinator.behind.requests or coordinator.behind.frames))
 
     def clock_is_heard(self, member, clock_ms):
         """What the clock of another member shows. True: this node goes by another time from now on, or knows

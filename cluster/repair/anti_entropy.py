@@ -106,6 +106,7 @@ class Repairer:
         self.runs_commands = lambda partition: False
         self.settles_centre = lambda partition, since: False
         self.next_schedule_ms = 0
+        self.has_backlog = False           # rounds wait for others to end, and then for a tick
         self.line_check = None                  # from the first tick on
         self.living, self.plans = [], []
         self.sent_bytes = self.received_bytes = self.records_in = self.records_out = 0
@@ -323,6 +324,7 @@ class Repairer:
                 part.partition)
                for part in self.parts.values()
                if part.due_ms <= now_ms and part.round is None and not part.closed]
+        self.has_backlog = bool(due)
         if not due:
             return
         running = sum(part.round is not None for part in self.parts.values())
@@ -343,6 +345,7 @@ class Repairer:
                 continue
             running += 1
             self.begin(part)
+        self.has_backlog = False
 
     def hands_over(self, part):
         """Whether this node has hints under way to one of the replicas: what they will tell need not be

@@ -116,7 +116,8 @@ class ClusterShell(Events):
         self.busy = self.member.register(BusySignals(self))
         self.carrier = ShellCarrier(self)
         self.founder = Founder(self.server, self.shared, self.membership)
-        self.ticker = Ticker(self.driver.sleepers, self.node, self.cluster_node, self.tick, self.is_at_rest)
+        self.ticker = Ticker(self.driver.sleepers, self.node, self.cluster_node, self.tick, self.tick_lightly,
+                             self.is_at_rest)
         self.loop.set_exception_handler(self.on_exception)
         self.driver.coordinator = self.coordinator
         self.coordinator.roster.centre_relay.receiver.deliver = self.driver.deliver
@@ -237,6 +238,14 @@ class ClusterShell(Events):
             else:
                 self.tick_member()
         driver.finish_outside()
+
+    def tick_lightly(self):
+        """Do only what counts on ten ticks a second."""
+        self.driver.begin_outside()
+        self.coordinator.tick_requests()
+        self.driver.look_at_links()
+        self.member.tick()
+        self.driver.finish_outside()
 
     def tick_member(self):
         self.peers.tick()

@@ -1,7 +1,7 @@
 """How often a cluster node does its regular work. Time-outs do not depend on it (sockets/driver.pyx).
 
     at rest   nothing has happened for REST_AFTER_S, and nothing waits for a tick        twice a second
-    calm      there may be requests, but there was no trouble for CALM_AFTER_S           every CALM_TICK_S
+    calm      there may be requests, but there was no trouble for TROUBLE_PERIOD_S       every CALM_TICK_S
     idle      there is trouble, and no request                                           every IDLE_TICK_S
     busy      there is trouble, and requests or elections since the last tick            every BUSY_TICK_S
 
@@ -15,19 +15,21 @@ from typing import Any
 from resp_kv.shell.periodic import Sleepers, until_next
 
 BUSY_TICK_S, IDLE_TICK_S = 0.01, 0.05
-CALM_TICK_S, CALM_AFTER_S = 0.1, 0.5
-CALM_PHASE_S = 0.05                            # no command shall wait for this tick and the server's
+CALM_TICK_S, TROUBLE_PERIOD_S = 0.2, 0.3
+TICK_PHASE_S = 0.05                            # no command shall wait for this tick and the server's
 REST_AFTER_S = 3.0
 REST_PERIOD_S, REST_PERIODS_MAX = 0.1, 5       # activity ends a rest within one period
 
 
 class Ticker:
-    """Calls `work()`. `is_at_rest()` says whether the rest of the node can do without frequent ticks."""
+    """Calls `work()`, and `light_work()` halfway between the ticks of a calm node. `is_at_rest()` says
+    whether the rest of the node can do without frequent ticks."""
 
     def __init__(self, sleepers: Sleepers, node: Any, cluster_node: Any, work: Callable[[], None],
-                 is_at_rest: Callable[[], bool]) -> None:
+                 light_work: Callable[[], None], is_at_rest: Callable[[], bool]) -> None:
         self.sleepers, self.loop, self.node, self.cluster_node = sleepers, sleepers.loop, node, cluster_node
         self.requests, self.work, self.is_at_rest = cluster_node.coordinator.requests, work, is_at_rest
+        self.light_work = light_work
         self.seen_id = 0                               # of the last request
         self.seen: tuple[int, int] | None = None       # the counters at the last tick
         self.active_s = 0.0                            # when they had changed
@@ -57,12 +59,18 @@ class Ticker:
             self.troubled_s = now_s
         if now_s >= self.active_s + REST_AFTER_S and self.is_at_rest():
             self.sleepers.call_after_sleep(REST_PERIOD_S, self.is_quiet, REST_PERIODS_MAX, self.tick)
-        elif now_s >= self.troubled_s + CALM_AFTER_S:
-            delay_s = until_next(self.loop, CALM_TICK_S, CALM_PHASE_S)
-            self.calm_timer = self.loop.call_later(delay_s, self.tick)
+        elif now_s >= self.troubled_s + TROUBLE_PERIOD_S:
+            self.call_calmly(self.tick_lightly)
         else:
             self.loop.call_later(BUSY_TICK_S if is_busy else until_next(self.loop, IDLE_TICK_S), self.tick)
         self.work()
+
+    def tick_lightly(self) -> None:
+        self.call_calmly(self.tick)
+        self.light_work()
+
+    def call_calmly(self, callback: Callable[[], None]) -> None:
+        self.calm_timer = self.loop.call_later(until_next(self.loop, CALM_TICK_S / 2, TICK_PHASE_S), callback)
 
     def is_busy(self) -> bool:
         return bool(self.requests.under_way or self.cluster_node.logs.campaigns

@@ -43,6 +43,8 @@ from resp_kv.dispatch.session cimport (
 from resp_kv.node.running cimport Running
 from resp_kv.node.traffic cimport Traffic, monotonic_ns
 from resp_kv.resp.buffered cimport are_buffers_full, kept_bytes_max
+from resp_kv.resp.parser cimport Parser
+from resp_kv.routing.pipeline.pipeline cimport Pipeline
 from resp_kv.shell.sockets.alarm cimport open_alarm, set_alarm
 from resp_kv.shell.sockets.epoll cimport (
     EPOLL_CLOEXEC, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, epoll_create1, epoll_wait,
@@ -70,6 +72,16 @@ cdef uint64_t UNREAD_USEC_MAX = 500                # turns in place share a read
 # With longer gaps between batches, lingering often ends in vain, which is one more wake-up.
 cdef uint64_t DENSE_GAP_NS_MAX = 3_000_000
 cdef uint64_t COUNTED_GAP_NS_MAX = 20_000_000
+
+cdef enum:
+    CACHE_LINE_BYTES = 64
+
+cdef extern from *:
+    """
+    /* Without the empty statement, GCC drops the call of a function that does nothing but prefetch. */
+    #define prefetch_line(at) do { __builtin_prefetch(at); __asm__ volatile(""); } while (0)
+    """
+    void prefetch_line(const void* at) noexcept
 
 
 cdef class Driver(Links):
@@ -260,6 +272,7 @@ cdef class Driver(Links):
             else:
                 self.listeners.accept(fd)
             return 0
+        prefetch_client(connection)
         self.alert_sleepers()
         stream = connection.stream
         connection.last_used_ms = self.traffic.turn_ns // 1000000      # it has sent something, or read
@@ -738,6 +751,23 @@ cdef class Driver(Links):
         """Connections that wait, by reason."""
         return {"disk": len(self.disk_waiters), "room": len(self.room_waiters),
                 "pause": len(self.pause_waiters), "sync": len(self.sync_waiters)}
+
+
+cdef inline void prefetch_client(Connection connection) noexcept:
+    """A command that comes alone finds none of its client's objects in the processor's caches. They load
+    side by side during `recv`, instead of one after the other."""
+    prefetch_object(<void*>connection, sizeof(Connection))
+    prefetch_object(<void*>connection.parser, sizeof(Parser))
+    prefetch_object(<void*>connection.pipeline, sizeof(Pipeline))
+    prefetch_line(<void*>connection.replies)
+    prefetch_line(<void*>connection.unread)
+    prefetch_line(<void*>connection.out)
+
+
+cdef inline void prefetch_object(const void* start, size_t size) noexcept:
+    cdef size_t line
+    for line in range(size // CACHE_LINE_BYTES + 1):
+        prefetch_line(<const char*>start + line * CACHE_LINE_BYTES)
 
 
 cdef inline bint drops_input(Connection connection) noexcept:

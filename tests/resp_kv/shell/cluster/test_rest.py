@@ -48,7 +48,8 @@ def shell():
     shell.member.blocked.pending_pops.pops, shell.cluster_node.logs.campaigns = {}, {}
     shell.cluster_node.repairer.has_work_due.return_value = False
     shell.cluster_node.is_calm.return_value = False
-    shell.ticker = Ticker(Sleepers(shell.loop), shell.node, shell.cluster_node, shell.tick, shell.is_at_rest)
+    shell.ticker = Ticker(Sleepers(shell.loop), shell.node, shell.cluster_node, shell.tick,
+                          shell.tick_lightly, shell.is_at_rest)
     shell.ticker.start()
     ticks_in(shell, 5000)
     return shell
@@ -111,12 +112,13 @@ def ticks_under_load(shell, ms):
     return ticks_in(shell, ms)
 
 
-def test_a_calm_node_ticks_ten_times_a_second_under_load(shell):
+def test_a_calm_node_ticks_five_times_a_second_under_load(shell):
     shell.cluster_node.is_calm.return_value = True
     ticks_under_load(shell, 1000)
-    assert ticks_under_load(shell, 1000) == 10
+    shell.coordinator.tick_requests.reset_mock()
+    assert ticks_under_load(shell, 1000) == shell.coordinator.tick_requests.call_count == 5
     shell.cluster_node.is_calm.return_value = False
-    ticks_under_load(shell, 100)
+    ticks_under_load(shell, 200)
     assert ticks_under_load(shell, 1000) == 100
 
 
@@ -125,7 +127,7 @@ def test_a_failure_ends_a_calm_at_once(shell):
     ticks_under_load(shell, 1000)
     shell.link_lost(MagicMock(member=-1), "closed")
     shell.on_change(1, "up", "suspect")
-    assert ticks_in(shell, 0) == 1 and ticks_in(shell, 400) == 40
+    assert ticks_in(shell, 0) == 1 and ticks_in(shell, 250) == 25
 
 
 @pytest.mark.parametrize("now_s, delay_s", [(7.0, 0.1), (7.001, 0.099), (7.099, 0.001)])

@@ -1,61 +1,12 @@
-"""Changing a document by splicing its text.
-
-Matches may lie inside each other, as those of `$..*` do, or be the same value. Inner ones are then changed
-first, and the value around them is changed as they have left it.
-"""
+"""The new texts of changed values. splices.pyx puts them into the document."""
 
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
-from resp_kv.documents.values import Array, Object, Value, root_of
+from resp_kv.documents.values import Array, Object, Value
 
 Result = TypeVar("Result")
 Change = Callable[[Any], tuple[bytes, Result]]     # from a Value to its new text, and a result for the reply
-
-
-class Enclosing:
-    """A match whose inner matches are being changed. `built` is its new text up to the position `at`."""
-
-    __slots__ = ("at", "built", "number", "value")
-
-    def __init__(self, value: Value, number: int) -> None:
-        self.value, self.number, self.at = value, number, value.start
-        self.built = bytearray()
-
-    def replace(self, inner: Value, text: bytes) -> None:
-        self.built += memoryview(self.value.document)[self.at:inner.start]
-        self.built += text
-        self.at = inner.end
-
-    def text(self) -> bytes:
-        return b"".join([self.built, memoryview(self.value.document)[self.at:self.value.end]])
-
-
-def changed(root: Value, matches: Sequence[Value], change: Change[Result],
-            check_size: Callable[[int], None]) -> tuple[bytes, list[Result]]:
-    """Return the document after `change` of each match, and the results in the order of the matches.
-    `check_size` is told the size of the document whenever that grows, and may raise."""
-    results: list[Any] = [None] * len(matches)
-    size, stack = root.end, [Enclosing(root, -1)]
-
-    def finish_innermost() -> None:
-        nonlocal size
-        last = stack.pop()
-        value = root_of(last.text(), root.budget, last.value.depth) if last.built else last.value
-        text, results[last.number] = change(value)
-        root.budget.spend_bytes(len(text))
-        if (growth := len(text) - (value.end - value.start)) > 0:
-            check_size(size + growth)
-        size += growth
-        stack[-1].replace(last.value, text)
-
-    for number in sorted(range(len(matches)), key=lambda number: (matches[number].start, -number)):
-        while stack[-1].value.end <= matches[number].start:
-            finish_innermost()
-        stack.append(Enclosing(matches[number], number))
-    while len(stack) > 1:
-        finish_innermost()
-    return stack[0].text(), results
 
 
 def outermost(matches: Sequence[Value]) -> list[Value]:

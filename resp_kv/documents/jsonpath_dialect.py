@@ -1,38 +1,32 @@
-"""Redis's dialect of JSONPath, for python-jsonpath, which parses it and applies the selectors.
+"""Redis's dialect of JSONPath, for python-jsonpath, which parses it.
 
 The library follows RFC 9535. Redis 8 differs from that in these points:
 
 - A name after a dot may have digits and signs anywhere, as in `$.2024-01`, and a dot may precede a bracket.
-- A comparison holds if it does for any match on each side, and `=~` searches a string (comparisons.py).
+- A comparison holds if it does for any match on each side, and `=~` searches a string (patterns/).
 - A slice only goes forward, and filters have no functions.
 
-The library walks over Values, which are ranges of the document's text. So a match knows where it is, nothing
-is parsed that no filter compares, and each visit is charged to the command's Budget.
+The result is made of the parts in queries.pyx, which evaluates it.
 """
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
-from functools import partial
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from jsonpath import JSONPathEnvironment, JSONPathError, JSONPathSyntaxError
 from jsonpath import token as tokens
-from jsonpath.filter import BaseExpression
 from jsonpath.lex import Lexer
 from jsonpath.parse import Parser
-from jsonpath.selectors import NameSelector
+from jsonpath.segments import JSONPathRecursiveDescentSegment
+from jsonpath.selectors import IndexSelector, NameSelector, SliceSelector, WildcardSelector
 from jsonpath.stream import TokenStream
 
-from resp_kv.documents.comparisons import holds
-from resp_kv.documents.paths import Query, Steps
+from resp_kv.documents import queries
+from resp_kv.documents.paths import Steps
+from resp_kv.documents.queries import Query, Segment, Selector, Term
 from resp_kv.documents.text import printed, scalar
-from resp_kv.documents.values import DEPTH_MAX, Value, root_of
 from resp_kv.errors import CommandError
 
-MATCH_BYTES = 200                # that a command takes for each match
-SELECTOR_STEPS = 2               # that the library takes to apply a selector to one value
-LEVELS_PER_STEP = 16             # a descent passes each value up through a generator for each level
-TERM_STEPS = 4                   # that the library takes to evaluate one side of a comparison
 TOO_NESTED = "ERR the path has too many parts"
 NAME = r"[-\w`~+#%$^/:\x80-\U0010ffff]+"
 INTEGER = r"-?(?:0|[1-9][0-9]{0,99})"
@@ -63,6 +57,7 @@ def compiled(prefix: str, word: bytes) -> tuple[Steps | None, Query | None]:
         text = word.decode()
     except UnicodeDecodeError as error:
         raise _bad_path(error.start, "invalid UTF-8") from None
+    literals = ENVIRONMENT.parser.literals = []
     try:
         path: Any = ENVIRONMENT.compile(prefix + text)
     except JSONPathError as error:
@@ -71,7 +66,7 @@ def compiled(prefix: str, word: bytes) -> tuple[Steps | None, Query | None]:
         at = len(text) if error.token.index < 0 else max(error.token.index - len(prefix), 0)
         raise _bad_path(at, str(error.message)[:100]) from None
     if not path.singular_query():
-        return None, partial(_find, path.segments)
+        return None, Query(_segments(path.segments), tuple(literals))
     selectors = [segment.selectors[0] for segment in path.segments]
     return tuple(printed(one.name) if isinstance(one, NameSelector) else one.index for one in selectors), None
 
@@ -80,91 +75,23 @@ def _bad_path(position: int, reason: str) -> CommandError:
     return CommandError(f"ERR invalid path at position {position}: {reason}")
 
 
-def _find(segments: Sequence[Any], root: Value) -> list[Value]:
-    try:
-        return Search(root).matches(segments, root)
-    except RecursionError:
-        raise CommandError(TOO_NESTED) from None
+def _segments(parsed: Iterable[Any]) -> tuple[Segment, ...]:
+    return tuple(Segment(tuple(map(_selector, segment.selectors)),
+                         isinstance(segment, JSONPathRecursiveDescentSegment)) for segment in parsed)
 
 
-# -- evaluating --------------------------------------------------------------------------------------
+def _selector(parsed: object) -> Selector:
+    if isinstance(parsed, NameSelector):
+        return queries.Name(printed(parsed.name))
+    if isinstance(parsed, IndexSelector):
+        return queries.Index(parsed.index)
+    if isinstance(parsed, SliceSelector):
+        return queries.Slice(parsed.slice)
+    if isinstance(parsed, WildcardSelector):
+        return queries.Children(None)
+    assert isinstance(parsed, Selector)
+    return parsed
 
-class Search:
-    """One evaluation of a path. `constants` has the matches of those terms that do not depend on `@`."""
-
-    def __init__(self, root: Value) -> None:
-        self.root, self.budget = root, root.budget
-        self.constants: dict[Term, list[Value]] = {}
-
-    def matches(self, segments: Sequence[Any], start: Value) -> list[Value]:
-        if len(segments) > DEPTH_MAX:      # nothing lies so deep, and each segment would nest a generator
-            return []
-        nodes: Iterable[Node] = [Node(self, start)]
-        for segment in segments:
-            self.budget.spend(1)
-            nodes = segment.resolve(nodes)
-        found = []
-        for node in nodes:
-            found.append(node.value)
-            self.budget.check_memory(len(found) * MATCH_BYTES)
-        return found
-
-
-class Node:
-    """Stands for the library's JSONPathMatch, which would keep every visited value with a path as text."""
-
-    __slots__ = ("root", "value")
-
-    def __init__(self, search: Search, value: Value) -> None:
-        self.root, self.value = search, value      # the library hands `root` on to the terms of a filter
-
-    @property
-    def obj(self) -> Value:
-        """Each selector looks at this, whether it then matches or not."""
-        self.root.budget.spend(SELECTOR_STEPS + self.value.depth // LEVELS_PER_STEP)
-        return self.value
-
-    def new_child(self, value: Value, key: object) -> "Node":
-        return Node(self.root, value)
-
-    def add_child(self, child: "Node") -> None:
-        pass
-
-    def filter_context(self) -> None:
-        return None
-
-
-class Term(BaseExpression):
-    """One side of a comparison. It evaluates to a list of Values, which is true unless it is empty."""
-
-    def __init__(self, segments: Iterable[Any] = (), *, literal: bytes | None = None,
-                 is_relative: bool = False) -> None:
-        self.segments, self.literal, self.is_relative = tuple(segments), literal, is_relative
-        super().__init__()
-        self.volatile = True               # keeps it out of the library's own cache
-
-    def evaluate(self, context: Any) -> list[Value]:
-        search: Search = context.root
-        search.budget.spend(TERM_STEPS)
-        if self.is_relative:
-            return search.matches(self.segments, context.current)
-        if self not in search.constants:
-            start = search.root if self.literal is None else root_of(self.literal, search.budget)
-            search.constants[self] = search.matches(self.segments, start)
-            search.budget.check_memory(MATCH_BYTES * sum(map(len, search.constants.values())))
-        return search.constants[self]
-
-    async def evaluate_async(self, context: Any) -> list[Value]:
-        return self.evaluate(context)
-
-    def children(self) -> list[BaseExpression]:
-        return []
-
-    def set_children(self, children: list[BaseExpression]) -> None:
-        pass
-
-
-# -- parsing -----------------------------------------------------------------------------------------
 
 class RedisLexer(Lexer):
     def compile_strict_rules(self) -> re.Pattern[str]:
@@ -183,27 +110,60 @@ class RedisLexer(Lexer):
 
 
 class RedisParser(Parser):
+    """`literals` collects the canonical texts of those in the path that is being parsed."""
+
     def __init__(self, *, env: JSONPathEnvironment) -> None:
         super().__init__(env=env)
+        self.literals: list[bytes] = []
         self.token_map = {
             **dict.fromkeys((*LITERALS, *STRINGS), self.parse_literal),
             **dict.fromkeys((tokens.TOKEN_ROOT, tokens.TOKEN_SELF), self.parse_subquery),
             tokens.TOKEN_LPAREN: self.parse_grouped_expression,
             tokens.TOKEN_NOT: self.parse_prefix_expression}
 
-    def parse_literal(self, stream: TokenStream) -> Term:
+    def parse_filter_selector(self, stream: TokenStream, *, keys: bool = False) -> Any:
+        stream.next()
+        condition: Any = self.parse_filter_expression(stream)
+        return queries.Children(condition)
+
+    def parse_prefix_expression(self, stream: TokenStream) -> Any:
+        stream.next()
+        condition: Any = self.parse_filter_expression(stream, self.PRECEDENCE_PREFIX)
+        return queries.Not(condition)
+
+    def parse_infix_expression(self, stream: TokenStream, left: Any) -> Any:
+        """A chain of one operator is read in a loop, so its length is not limited by the stack."""
+        token, operands = stream.current(), [left]
+        if token.kind not in self.BINARY_OPERATORS:
+            raise JSONPathSyntaxError(f"unexpected {token.value!r}", token=token)
+        while stream.current().kind == token.kind:
+            stream.next()
+            operands.append(self.parse_filter_expression(stream, self.PRECEDENCES[token.kind] + 1))
+        if token.kind == tokens.TOKEN_AND:
+            return queries.AllOf(tuple(operands))
+        if token.kind == tokens.TOKEN_OR:
+            return queries.AnyOf(tuple(operands))
+        if len(operands) > 2 or not all(isinstance(operand, Term) for operand in operands):
+            return queries.AnyOf(())       # the result of a condition compares with nothing
+        if token.kind == tokens.TOKEN_NE:
+            return queries.Not(queries.Comparison(left, "==", operands[1]))
+        return queries.Comparison(left, token.value, operands[1])
+
+    def parse_literal(self, stream: TokenStream) -> Any:
         token = stream.current()
         if token.kind in STRINGS:
             literal: Any = self.parse_string_literal(stream)
-            return Term(literal=printed(literal.value))
-        try:
-            return Term(literal=printed(scalar(stream.next().value.encode())))
-        except ValueError:
-            raise JSONPathSyntaxError("number out of range", token=token) from None
+            self.literals.append(printed(literal.value))
+        else:
+            try:
+                self.literals.append(printed(scalar(stream.next().value.encode())))
+            except ValueError:
+                raise JSONPathSyntaxError("number out of range", token=token) from None
+        return queries.Literal(len(self.literals) - 1)
 
-    def parse_subquery(self, stream: TokenStream) -> Term:
-        is_relative = stream.next().kind == tokens.TOKEN_SELF
-        return Term(self.parse_query(stream), is_relative=is_relative)
+    def parse_subquery(self, stream: TokenStream) -> Any:
+        kind = queries.Relative if stream.next().kind == tokens.TOKEN_SELF else queries.Absolute
+        return kind(_segments(list(self.parse_query(stream))))
 
     def parse_slice(self, stream: TokenStream) -> Any:
         selector = super().parse_slice(stream)
@@ -217,20 +177,8 @@ class RedisParser(Parser):
 
 class RedisEnvironment(JSONPathEnvironment):
     lexer_class, parser_class = RedisLexer, RedisParser
-    max_recursion_depth = DEPTH_MAX + 1
+    parser: RedisParser
     min_int_index, max_int_index = -10 ** 100, 10 ** 100
 
-    def getitem(self, obj: Any, key: Any) -> Any:
-        if isinstance(key, slice):
-            return obj.elements(key)
-        if (child := obj.child(printed(key) if isinstance(key, str) else key)) is None:
-            raise KeyError(key) if isinstance(key, str) else IndexError(key)
-        return child
 
-    def compare(self, left: object, operator: str, right: object) -> bool:
-        if operator in ("&&", "||"):
-            return super().compare(left, operator, right)
-        return isinstance(left, list) and isinstance(right, list) and holds(left, operator, right)
-
-
-ENVIRONMENT = RedisEnvironment(strict=True, filter_caching=False, well_typed=False)
+ENVIRONMENT = RedisEnvironment(strict=True)

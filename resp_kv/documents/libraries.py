@@ -13,10 +13,10 @@ DELAY_S = 0.5
 
 class Libraries(NamedTuple):
     orjson: Any
-    re2: Any
+    pydantic_core: Any
     jsonpath_dialect: Any
 
 
 @cache
 def libraries() -> Libraries:
-    return Libraries(*map(import_module, ("orjson", "re2", "resp_kv.documents.jsonpath_dialect")))
+    return Libraries(*map(import_module, ("orjson", "pydantic_core", "resp_kv.documents.jsonpath_dialect")))

@@ -8,41 +8,39 @@ All work is charged to the Budget of the command, which is how a path that would
 """
 
 cimport cython
-from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_Resize
+from cpython.bytearray cimport PyByteArray_AS_STRING
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
-from libc.stdint cimport int64_t
+from libc.stdint cimport INT64_MAX, int64_t
 from libc.string cimport memcmp, memcpy
 
-from collections.abc import Mapping, Sequence
 from itertools import islice
 
 from resp_kv.errors import CommandError
 
 DEPTH_MAX = 128                    # arrays and objects around a value
 
-cdef enum:
-    BYTES_PER_STEP = 512           # skipping or copying these takes about as long as visiting one value
-
 
 @cython.final
 cdef class Budget:
     """The steps that one command may still take, and the memory that it may use at a time.
-    `recent_patterns` has the regular expressions for whose compiling it has paid."""
+    `patterns` has the regular expressions for whose compiling it has paid, or is None.
 
-    cdef int64_t steps, steps_max
-    cdef readonly int64_t bytes_max
-    cdef readonly dict recent_patterns
+    Compiled code counts in `work`, whose unit is the time of skipping one byte."""
 
     def __init__(self, int64_t steps_max, int64_t bytes_max):
-        self.steps, self.steps_max, self.bytes_max = 0, steps_max, bytes_max
-        self.recent_patterns = {}
+        self.steps_max, self.bytes_max = steps_max, bytes_max
+        self.work_left = min(steps_max, INT64_MAX // (2 * BYTES_PER_STEP)) * BYTES_PER_STEP
+
+    def allow_bytes(self, Py_ssize_t size):
+        """Add the work of skipping so many bytes to what the command may take."""
+        self.work_left += size
+
+    cdef int refuse(self) except -1:
+        raise CommandError(f"ERR the command would take more than {self.steps_max} steps "
+                           "(directive json-max-steps); nothing was changed")
 
     cpdef int spend(self, int64_t steps) except -1:
-        self.steps += steps
-        if self.steps > self.steps_max:
-            raise CommandError(f"ERR the command would take more than {self.steps_max} steps "
-                               "(directive json-max-steps); nothing was changed")
-        return 0
+        return charge(self, steps * BYTES_PER_STEP)
 
     cpdef int spend_bytes(self, Py_ssize_t size) except -1:
         return self.spend(1 + size // BYTES_PER_STEP)
@@ -58,10 +56,6 @@ cdef class Budget:
 cdef class Value:
     """It lies from `start` to `end` of the `document`, inside `depth` containers. `member_start` is where its
     name begins, or `start` if it has none."""
-
-    cdef readonly bytes document
-    cdef readonly Budget budget
-    cdef readonly Py_ssize_t member_start, start, end, depth
 
     @property
     def text(self):
@@ -166,13 +160,35 @@ cdef class Array(Value):
         return islice(self, start, stop, min(step, self.end))
 
 
-Mapping.register(Object)           # python-jsonpath goes by these
-Sequence.register(Array)
-
-
 def root_of(bytes document not None, Budget budget not None, Py_ssize_t depth=0):
     """Return the Value that a whole text is. It may be cut out of a document, at that depth."""
     return make_value(document, budget, 0, 0, len(document), depth)
+
+
+def size_of(list values not None):
+    """Return the sum of the lengths of their texts."""
+    cdef Py_ssize_t size = 0
+    cdef Value value
+    for value in values:
+        size += value.end - value.start
+    return size
+
+
+def array_of(list values not None):
+    """Return the text of an array with these elements."""
+    if not values:
+        return b"[]"
+    cdef Value value = values[0]
+    cdef Py_ssize_t at = 0, size = size_of(values) + len(values) + 1
+    value.budget.spend_bytes(size)
+    cdef bytes result = PyBytes_FromStringAndSize(NULL, size)
+    cdef char* text = PyBytes_AS_STRING(result)
+    for value in values:
+        text[at] = c"," if at else c"["
+        memcpy(text + at + 1, PyBytes_AS_STRING(value.document) + value.start, value.end - value.start)
+        at += 1 + value.end - value.start
+    text[at] = c"]"
+    return result
 
 
 def measure(bytes text not None, Py_ssize_t depth_max):
@@ -252,13 +268,6 @@ cdef int begin_line(bytearray result, bytes newline, bytes indent, Py_ssize_t de
     return 0
 
 
-cdef inline int append(bytearray result, const char* text, Py_ssize_t size) except -1:
-    cdef Py_ssize_t used = len(result)
-    PyByteArray_Resize(result, used + size)
-    memcpy(PyByteArray_AS_STRING(result) + used, text, size)
-    return 0
-
-
 cdef Value value_at(Value parent, Py_ssize_t member_start, Py_ssize_t start):
     cdef Py_ssize_t end = value_end(parent.document, start, parent.end)
     parent.budget.spend_bytes(end - start)
@@ -288,28 +297,3 @@ cdef Py_ssize_t count_children(Value container) except -1:
         at = value_end(container.document, at, container.end) + 1
         count += 1
     return count
-
-
-cdef Py_ssize_t value_end(const char* text, Py_ssize_t at, Py_ssize_t end) noexcept:
-    """Return the position of the comma or the bracket behind the value at `at`."""
-    cdef Py_ssize_t depth = 0
-    cdef char letter
-    while at < end:
-        letter = text[at]
-        if letter == c'"':
-            at = string_end(text, at, end)
-            continue
-        if letter == c"[" or letter == c"{":
-            depth += 1
-        elif is_closing(letter):
-            if depth == 0:
-                break
-            depth -= 1
-        elif letter == c"," and depth == 0:
-            break
-        at += 1
-    return at
-
-
-cdef inline bint is_closing(char letter) noexcept:
-    return letter == c"]" or letter == c"}"

@@ -7,8 +7,9 @@ from typing import Any
 from cluster.collections.document import Document
 from resp_kv.commands.legacy.version_gate import require_documents
 from resp_kv.commands.table import arg, command
-from resp_kv.documents.editing import Change, Result, changed
+from resp_kv.documents.editing import Change, Result
 from resp_kv.documents.paths import ROOTS, Path, path_of
+from resp_kv.documents.splices import changed
 from resp_kv.documents.values import Budget, Value, root_of
 from resp_kv.errors import CommandError
 

@@ -24,6 +24,7 @@ from resp_kv.errors import CommandError
 LAYOUT = b"INDENT", b"NEWLINE", b"SPACE"
 FORMATS = [arg(name.lower(), "pure-token", name) for name in ("STRING", "EXPAND1", "EXPAND")]
 NO_OBJECT = f"{NO_PATH} or not an object"
+FREE_PASSES = 32                 # over the text of each document of a JSON.MGET
 
 
 @json_command("get", arity=-2, flags="readonly", summary="Gives the values at paths as JSON text.", args=[
@@ -75,13 +76,18 @@ def mget(request: Request) -> list[bytes | None]:
     last, printer = len(request.args) - 1, Printer(request)
     path = request.path(last)
     request.client.keyspace.need(request.args[1:last])
-    return [_text_in(request, index, path, printer) for index in range(1, last)]
+    seen: set[bytes] = set()
+    return [_text_in(request, index, path, printer, seen) for index in range(1, last)]
 
 
-def _text_in(request: Request, index: int, path: Path, printer: Printer) -> bytes | None:
-    """As for MGET, a key of another type is absent."""
+def _text_in(request: Request, index: int, path: Path, printer: Printer, seen: set[bytes]) -> bytes | None:
+    """As for MGET, a key of another type is absent. Each document adds to the budget once, so that an
+    ordinary path is served for any number of them."""
     with suppress(WrongType):
         document = request.open(index)
+        if document.key not in seen:
+            seen.add(document.key)
+            request.budget.allow_bytes(FREE_PASSES * len(document.text))
         if document.exists and ((matches := document.find(path)) or not path.is_legacy):
             return _text_of(matches, path.is_legacy, printer)
     return None

@@ -1,13 +1,12 @@
 """Values of a document as parts of a reply: as JSON text, or as values of RESP."""
 
-from collections.abc import Sequence
 from typing import Any
 
 from resp_kv.commands.json.access import Request
 from resp_kv.commands.parsing import INT64_MAX
 from resp_kv.commands.reply_limit import ReplyBudget, ReplyTooLarge
 from resp_kv.documents.text import VALUE_BYTES, parsed, scalar
-from resp_kv.documents.values import DEPTH_MAX, Value, formatted, measure
+from resp_kv.documents.values import DEPTH_MAX, Value, array_of, formatted, measure, size_of
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import Simple
 
@@ -54,8 +53,12 @@ class Printer:
             self.size = value.end - value.start
         return value.text
 
-    def array_of(self, values: Sequence[Value]) -> bytes:
-        return b"[%b]" % b",".join(map(self.text_of, values))
+    def array_of(self, values: list[Value]) -> bytes:
+        if len(values) == 1:
+            return b"[%b]" % self.text_of(values[0])
+        if values:
+            self.charge(size_of(values))
+        return array_of(values)
 
     def laid_out(self, text: bytes) -> bytes:
         if not self.layout:

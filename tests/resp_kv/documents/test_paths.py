@@ -5,8 +5,9 @@ import random
 
 import pytest
 
-from resp_kv.documents.editing import changed, outermost, without
+from resp_kv.documents.editing import outermost, without
 from resp_kv.documents.paths import path_of
+from resp_kv.documents.splices import changed
 from resp_kv.documents.text import canonical, printed
 from resp_kv.documents.values import Budget, formatted, root_of
 

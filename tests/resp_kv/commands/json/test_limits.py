@@ -29,7 +29,7 @@ def test_bad_json(alone, text, position):
     ("$.a[", 4), ("$.a b", 4), (".a[x]", 3), ("a.", 2), ("$[1:2:0]", 2), ("$[?(@.a=1)]", 7), ("$['a]", 2),
     ("$[?(__import__('os'))]", 4), ("$[?(@.a == 1e999)]", 11), (b"$.\xff", 2), ("$[01]", 3), ("$..", 3),
     ("", 0),
-    ("$[?(@.a\r\n+OK)]", 12), ("$['\\ud800']", 2)])
+    ("$[?(@.a\r\n+OK)]", 9), ("$['\\ud800']", 2)])
 def test_bad_path(alone, path, position):
     alone('JSON.SET d $ {"a":[1]}')
     for name, *words in ("GET",), ("DEL",), ("TYPE",), ("SET", "1"), ("ARRPOP",), ("MGET",):
@@ -66,12 +66,13 @@ def test_a_result_beyond_the_size_of_a_pair(alone, line):
     (nested(100), "$" + "..*" * 20), (nested(100), "$" + '["a","a"]' * 60 + ".no"),
     (WIDE, "$[?(@ < -1 || $[*] == $[*].no || @ > $[?(@ < 0)] || $[*] < -1)]"),
     (WIDE, "$[" + ",".join(["29999"] * 5000) + "]"), (nested(100), "$" + "..[?(@" * 10 + ".no" + ")]" * 10),
-    (WIDE, "$[?(" + " && ".join(["1 == 1"] * 100) + ")]"), (WIDE, "$[*][" + ",".join(["0"] * 5000) + "]"),
+    (WIDE, "$[?(" + " && ".join(["1 == 1"] * 100) + ")]"),
+    (json.dumps([{}] * 30_000), "$[*][" + ",".join(["0"] * 5000) + "]"),
     (json.dumps(["ab" * 500_000]), '$[?(@ =~ "a[ab]{900}c")]'),
-    (json.dumps([f"a{{{number}}}" for number in range(900)]), "$[?(@ =~ $[*])].no"),
-    (json.dumps(list(range(1000))), '$[?($[*] =~ "x")]'),
-    (json.dumps([""] * 100), "$[?(" + " || ".join(f'@ =~ "\\\\pL{number}"' for number in range(17)) + ")]"),
-    (json.dumps([f"\\pL{number}(" for number in range(17)]), "$[?(@ =~ $[*])]")],
+    (json.dumps([f"^a{{{number}}}$" for number in range(900)]), "$[?(@ =~ $[*])].no"),
+    (WIDE, '$[?($[*] =~ "x")]'),
+    (json.dumps([""]), "$[?(" + " || ".join(f'@ =~ "[\\\\pL{number}]"' for number in range(100)) + ")]"),
+    (json.dumps([f"[\\pL{number}z-a]" for number in range(100)]), "$[?(@ =~ $[*])]")],
     ids=["descents", "unions", "comparisons", "indexes", "filters", "literals", "selectors", "search",
          "patterns", "no strings", "literal patterns", "invalid patterns"])
 def test_a_path_that_would_run_for_long(alone, document, path):

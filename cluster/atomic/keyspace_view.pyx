@@ -12,7 +12,8 @@ from cluster.atomic.large cimport LargeCollections
 from cluster.atomic.writer_name cimport collection_actor
 from cluster.bus.roster cimport is_logged_level
 from cluster.collections.collection cimport Collection
-from cluster.collections.expiring_hash import ExpiringHash, StoredHash, copy_summary
+from cluster.collections.expiring_hash cimport ExpiringHash, expiring_hash
+from cluster.collections.expiring_hash import StoredHash, copy_summary
 from cluster.collections.hash import Hash
 from cluster.collections.list cimport end_position
 from cluster.commits.leader cimport VERSION_BYTES
@@ -319,7 +320,7 @@ cdef class KeyspaceView(Database):
         if kind is StoredHash:
             kind = Hash
         elif may_have_summary(state.head) and (summary := summary_of(state.head)) is not None:
-            return ExpiringHash(self, key, summary, names)
+            return expiring_hash(self, key, summary, names, None)
         if state.head.spread:
             return large_of(self.view).value(stored, state.head)
         return kind.load(self._items(stored, state.head))

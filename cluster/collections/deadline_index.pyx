@@ -84,7 +84,7 @@ cdef class FieldSchedule:
 
     cpdef int note(self, int database, bytes key, uint64_t due_ms) except -1:
         """Have `take` return a hash at this time, or at an earlier one that is noted already."""
-        cdef bytes text = bytes((database,)) + key
+        cdef bytes text = text_of(database, key)
         cdef Item* last
         noted_ms = self.times.get(text)
         if noted_ms is not None:
@@ -115,7 +115,7 @@ cdef class FieldSchedule:
 
     def note_gone(self, int database, bytes key, uint64_t now_ms, bint is_certain):
         """Forget a deleted hash. Unless that `is_certain`, make it due instead, so that a purge decides."""
-        cdef bytes text = bytes((database,)) + key
+        cdef bytes text = text_of(database, key)
         self.drop_index((database, key))
         if self.times.get(text, 0) <= now_ms:
             return
@@ -150,6 +150,11 @@ cdef class FieldSchedule:
     cdef int drop_index(self, tuple place) except -1:
         self.indexes.pop(place, None)
         return 0
+
+
+cdef inline bytes text_of(int database, bytes key):
+    cdef char first = <char>database
+    return (&first)[:1] + key
 
 
 def place_in(bytes text):

@@ -26,25 +26,27 @@ is searched for them. A large one has a DeadlineIndex at the node that writes it
 changes whenever another process writes, which tells that node that its index may have missed a deadline.
 """
 
-from struct import Struct
 from zlib import crc32
 
-from cluster.collections.deadline_index cimport DeadlineIndex, FieldSchedule
-from cluster.collections.hash cimport Hash
 from cluster.collections.hash import DEADLINE_MARKER
 from cluster.collections.tree cimport Place, item_at, reach, step
 from cluster.errors import StoreError
-from cluster.versions.fields cimport Input, put_u64, take_u64
-from libc.stdint cimport uint8_t, uint64_t
+from cluster.versions.fields cimport Input, put_u64, take_u64, u64_at
+from cluster.versions.opened cimport lent
+from cluster.versions.packed cimport find_item, next_item, open_packed, rewind, text_of
+from cluster.versions.row cimport Row
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
+from libc.stdint cimport uint8_t
+from libc.string cimport memcpy
 
 cdef enum:
     MARKER_BYTES = 12
     FIELD_AT = MARKER_BYTES + 4
     DEADLINE_BYTES = 8
+    SUMMARY_BYTES = 56
     HEAD_BYTES = 1024              # that a head takes beside its key and items, at most
 
 cdef bytes MARKER = DEADLINE_MARKER
-cdef object SUMMARY = Struct("<7Q")
 
 SMALL_FIELDS_MAX = 128             # up to here a hash is searched, and needs no index
 PURGE_ITEMS = 128                  # that one step of `purge` looks at
@@ -62,20 +64,14 @@ cdef class Summary:
     """`first_ms` and `last_ms` bound the deadlines; they are exact in a small hash. `fields` includes the
     expired ones that are still stored, and `timed` of them have a deadline."""
 
-    cdef uint64_t first_ms, last_ms
-    cdef Py_ssize_t fields, timed
-    cdef tuple epoch
-
-    def __init__(self, bytes text=None):
-        self.epoch = 0, 0
-        if text is not None:
-            self.first_ms, _, self.last_ms, self.fields, self.timed, hlc, actor = SUMMARY.unpack(text)
-            self.epoch = hlc, actor
-
     cdef bytes text(self):
         """As head.pyx wants it: the earliest deadline, then when the last field ends, then the rest."""
-        end_ms = self.last_ms if self.fields == self.timed else 0
-        return SUMMARY.pack(self.first_ms, end_ms, self.last_ms, self.fields, self.timed, *self.epoch)
+        cdef char[SUMMARY_BYTES] text
+        cdef uint64_t end_ms = self.last_ms if self.fields == self.timed else 0
+        cdef char* at = put_u64(put_u64(put_u64(text, self.first_ms), end_ms), self.last_ms)
+        at = put_u64(put_u64(at, self.fields), self.timed)
+        put_u64(put_u64(at, self.epoch[0]), self.epoch[1])
+        return text[:SUMMARY_BYTES]
 
     cdef int count(self, uint64_t deadline_ms) except -1:
         """Count another field with a deadline."""
@@ -85,35 +81,58 @@ cdef class Summary:
         return 0
 
 
+cdef Summary summary_from(bytes text):
+    """Return the Summary that `text` holds, or that of no fields for None."""
+    cdef Summary summary = Summary.__new__(Summary)
+    summary.epoch = 0, 0
+    if text is None:
+        return summary
+    cdef Input source = Input(<const uint8_t*>text, <const uint8_t*>text + len(text))
+    summary.first_ms = take_u64(&source)
+    take_u64(&source)
+    summary.last_ms = take_u64(&source)
+    summary.fields = take_u64(&source)
+    summary.timed = take_u64(&source)
+    hlc = take_u64(&source)
+    summary.epoch = hlc, take_u64(&source)
+    return summary
+
+
+cdef ExpiringHash expiring_hash(database, bytes key, bytes summary, names, bytes plain_head):
+    """Return the view of a hash whose head has this `summary`: None without deadlines, b"" if it is void.
+    `names` are fields to read at once. A single node gives the head without its summary, too."""
+    cdef ExpiringHash view = ExpiringHash.__new__(ExpiringHash)
+    cdef Row row
+    view.database, view.key, view.place = database, key, (database.database, key)
+    view.shared = database.shared
+    view.schedule, view.now_ms = view.shared.field_schedule, view.shared.clock.now_ms
+    view.kind = Hash if summary is None else StoredHash
+    view.summary = summary_from(summary) if summary and len(summary) == SUMMARY_BYTES else None
+    view.stored, view.pending, view.before, view.counters = {}, {}, {}, set()
+    if summary is not None and (view.summary is None or view.summary.first_ms <= view.now_ms):
+        view.schedule.note(view.place[0], key, view.now_ms)
+    if plain_head is not None:
+        row = lent((0, 0, plain_head))
+        view.head = plain_head if open_packed(&row, view.now_ms, &view.packed) else None
+    if names:
+        view.read_fields(names)
+    return view
+
+
+cdef ExpiringHash open_expiring(database, bytes key, list fields):
+    """Return the hash under a key as one that takes deadlines, with these fields read."""
+    cdef Hash found = database.collection(key, Hash, fields)
+    if type(found) is ExpiringHash:
+        return <ExpiringHash>found
+    cdef ExpiringHash view = expiring_hash(database, key, None, None, None)
+    view.take_value(found)
+    view.read_fields(fields)
+    return view
+
+
 cdef class ExpiringHash(Hash):
     """One hash as one command sees it. Changes take effect with `Database.keep`; until then any method may
-    raise NeedsDisk, and those about the whole hash do not see them.
-
-    `summary` is that of the head: None for a hash without deadlines, b"" if it is void. `names` are fields to
-    read at once."""
-
-    cdef object database, shared, kind
-    cdef bytes key
-    cdef tuple place
-    cdef uint64_t now_ms
-    cdef FieldSchedule schedule
-    cdef Summary summary                   # None: void, or not counted yet
-    cdef Hash whole                        # all stored items, if they are at hand
-    cdef dict stored, pending              # name -> value or None: as it was read, and as it is to be written
-    cdef dict before                       # changed field -> (whether it was stored, its deadline)
-    cdef set counters                      # changed fields that were only added to
-
-    def __init__(self, database, bytes key, bytes summary, names=None):
-        self.database, self.key, self.place = database, key, (database.database, key)
-        self.shared = database.shared
-        self.schedule, self.now_ms = self.shared.field_schedule, self.shared.clock.now_ms
-        self.kind = Hash if summary is None else StoredHash
-        self.summary = Summary(summary) if summary and len(summary) == SUMMARY.size else None
-        self.stored, self.pending, self.before, self.counters = {}, {}, {}, set()
-        if summary is not None and (self.summary is None or self.summary.first_ms <= self.now_ms):
-            self.schedule.note(database.database, key, self.now_ms)
-        if names:
-            self.read_fields(names)
+    raise NeedsDisk, and those about the whole hash do not see them."""
 
     # -- single fields ------------------------------------------------------------------------
 
@@ -124,7 +143,7 @@ cdef class ExpiringHash(Hash):
     def __contains__(self, bytes field):
         return self.get(field) is not None
 
-    def deadline(self, bytes field):
+    cpdef object deadline(self, bytes field):
         """Return the deadline of a field in ms, 0 if it has none, or None if there is no such field."""
         value, deadline_ms = self.entry(field)
         return None if value is None or 0 < deadline_ms <= self.now_ms else deadline_ms
@@ -147,20 +166,21 @@ cdef class ExpiringHash(Hash):
             self.put_deadline(deadline_name(field, value), deadline_ms)
         return False
 
-    def put(self, bytes field, bytes value, uint64_t deadline_ms):
+    cpdef int put(self, bytes field, bytes value, uint64_t deadline_ms) except -1:
         """Set a field together with its deadline, 0 for none."""
         if field.startswith(MARKER) and (is_deadline(field, value) or is_deadline(field, self.item(field))):
             raise StoreError(RESERVED)
         self.expire(field, 0)
         self.counters.discard(field)
         self.pending[field] = value
-        self.expire(field, deadline_ms)
+        return self.expire(field, deadline_ms)
 
-    def expire(self, bytes field, uint64_t deadline_ms):
+    cpdef int expire(self, bytes field, uint64_t deadline_ms) except -1:
         """Give a field another deadline, 0 for none. Its value is not written."""
         value, old_ms = self.touch(field)
         if value is not None and (deadline_ms or old_ms):
-            self.put_deadline(deadline_name(field, value), deadline_ms)
+            self.put_deadline(self.name_of(field, value), deadline_ms)
+        return 0
 
     cdef int put_deadline(self, bytes name, uint64_t deadline_ms) except -1:
         """Write a deadline item, or remove it for 0."""
@@ -195,9 +215,15 @@ cdef class ExpiringHash(Hash):
         cdef bytes value = self.item(field), text
         if value is None or (self.kind is StoredHash and is_deadline(field, value)):
             return None, 0
-        name = deadline_name(field, value)
+        name = self.name_of(field, value)
         text = self.item(name) if self.kind is StoredHash else self.pending.get(name)
         return value, deadline_in(text) if is_deadline(name, text) else 0
+
+    cdef bytes name_of(self, bytes field, bytes value):
+        """Return `deadline_name`, which a command needs several times for each field."""
+        if field is not self.named_field or value is not self.named_value:
+            self.named_field, self.named_value, self.last_name = field, value, deadline_name(field, value)
+        return self.last_name
 
     cdef bytes item(self, bytes name):
         if name in self.pending:
@@ -210,21 +236,32 @@ cdef class ExpiringHash(Hash):
         """Read fields and their deadlines, in two requests to the store at most."""
         self.read(fields)
         if self.whole is None and self.kind is StoredHash:
-            self.read([deadline_name(field, self.stored[field]) for field in fields
+            self.read([self.name_of(field, self.stored[field]) for field in fields
                        if self.stored[field] is not None])
         return 0
 
     cdef int read(self, names) except -1:
-        cdef Hash found
-        missing = [] if self.whole is not None else [name for name in names if name not in self.stored]
-        if not missing:
+        cdef bytes name
+        cdef Input value
+        cdef list missing = [] if self.whole is not None else [
+            name for name in names if name not in self.stored]
+        if self.head is not None:
+            for name in missing:
+                self.stored[name] = text_of(value) if find_item(
+                    &self.packed, name, len(name), &value) else None
             return 0
-        found = self.database.collection(self.key, self.kind, missing)
+        if len(missing) > 1 or (missing and self.paged is None):
+            self.take_value(self.database.collection(self.key, self.kind, missing))
+        if self.whole is None:
+            for name in missing:
+                self.stored[name] = self.paged.get(name)
+        return 0
+
+    cdef int take_value(self, Hash found) except -1:
         if found.resident is None:
             self.whole = found
         else:
-            for name in missing:
-                self.stored[name] = found.get(name)
+            self.paged = found
         return 0
 
     # -- all fields ---------------------------------------------------------------------------
@@ -308,7 +345,7 @@ cdef class ExpiringHash(Hash):
     cdef Summary recount(self):
         """Return the summary of what is stored, and have deadline items without a field removed."""
         cdef Hash whole = self.read_whole()
-        cdef Summary summary = Summary()
+        cdef Summary summary = summary_from(None)
         cdef bytes name, value
         for name, value in whole.items():
             if not is_deadline(name, value):
@@ -321,19 +358,19 @@ cdef class ExpiringHash(Hash):
 
     # -- writing ------------------------------------------------------------------------------
 
-    def commit(self):
+    cpdef int commit(self) except -1:
         """Write the changes and the summary. Raises PairTooLarge, WriteRefused; then nothing was stored."""
-        if self.pending:
-            self.write(self.next_summary())
+        return self.write(self.next_summary()) if self.pending else 0
 
     cdef Summary next_summary(self):
         """Return the summary after the pending changes."""
-        cdef Summary summary = self.summary
-        cdef bint has_lost_first = False, has_lost_last = False
+        cdef Summary summary = self.summary, unchanged
+        cdef bint has_lost_first = False, has_lost_last = False, was_stored
+        cdef uint64_t old_ms, deadline_ms
         cdef list deadlines = []
         if summary is None:
-            summary = Summary()
-            summary.fields = len(self.database.collection(self.key, Hash))
+            summary = summary_from(None)
+            summary.fields = len(self.read_whole())
         for field, (was_stored, old_ms) in self.before.items():
             value, deadline_ms = self.entry(field)
             summary.fields += (value is not None) - was_stored
@@ -342,51 +379,73 @@ cdef class ExpiringHash(Hash):
             has_lost_last |= old_ms == summary.last_ms and deadline_ms < old_ms
             if deadline_ms:
                 deadlines.append(deadline_ms)
-        if deadlines and self.kind is Hash and has_deadline_item(
-                self.database.collection(self.key, Hash) if self.whole is None else self.whole):
+        if deadlines and self.kind is Hash and has_deadline_item(self.read_whole()):
             raise StoreError(RESERVED)
-        if summary.timed and summary.fields <= SMALL_FIELDS_MAX and (
-                has_lost_last or (has_lost_first and not self.keeps_deadline(summary.first_ms))):
-            items = dict(self.read_whole().items()) | self.pending
-            summary.timed, deadlines = 0, [
-                deadline_in(value) for name, value in items.items() if is_deadline(name, value)]
+        if summary.timed and summary.fields <= SMALL_FIELDS_MAX and (has_lost_last or has_lost_first):
+            unchanged = self.unchanged_deadlines(0 if has_lost_last else summary.first_ms)
+            if unchanged is not None:
+                summary.first_ms, summary.last_ms = unchanged.first_ms, unchanged.last_ms
+                summary.timed, deadlines = unchanged.timed, [
+                    deadline_in(value) for name, value in self.pending.items() if is_deadline(name, value)]
         for deadline_ms in deadlines:
             summary.count(deadline_ms)
         return summary
 
-    cdef bint keeps_deadline(self, uint64_t deadline_ms) except -1:
-        """Return whether a stored deadline item that does not change has this time. Many fields often do."""
-        cdef Hash items = self.read_whole()
-        cdef bytes name, value, text = deadline_text(deadline_ms)
+    cdef Summary unchanged_deadlines(self, uint64_t sought_ms):
+        """Count the stored deadline items that do not change. Return None at the first that has the sought
+        time, which many fields often share."""
+        cdef Summary found = summary_from(None)
+        cdef Input subkey, text
         cdef Place place = Place(NULL, 0)
         cdef Py_ssize_t rank = 0
+        if self.head is not None:
+            rewind(&self.packed)
+            while next_item(&self.packed, &subkey, &text):
+                if text.end - text.at == DEADLINE_BYTES and counts_as(
+                        found, self.pending, text_of(subkey), text_of(text), sought_ms):
+                    return None
+            return found
+        cdef Hash items = self.read_whole()
         if items.fields.few is not None:
             for name, value in items.fields.few.items():
-                if value == text and is_deadline(name, value) and name not in self.pending:
-                    return True
-            return False
+                if counts_as(found, self.pending, name, value, sought_ms):
+                    return None
+            return found
         while reach(items.fields.many, &place, rank):
-            name, value = <bytes>item_at(place).text, <bytes>item_at(place).value
-            if value == text and is_deadline(name, value) and name not in self.pending:
-                return True
+            if counts_as(found, self.pending, <bytes>item_at(place).text, <bytes>item_at(place).value,
+                         sought_ms):
+                return None
             step(&place)
             rank += 1
-        return False
+        return found
 
     cdef int write(self, Summary summary) except -1:
-        cdef Hash items = self.whole
-        cdef bytes name, value
-        cdef Py_ssize_t size = 3 * (len(self.key) + HEAD_BYTES + self.shared.packed_bytes_max)
+        cdef bytes name, value, text = None
         if summary.fields == 0 or (summary.fields == summary.timed and summary.last_ms <= self.now_ms):
             self.schedule.drop_index(self.place)
             if self.database.exists(self.key):
                 self.database.delete(self.key)
             return 0
-        if items is None:
-            items = self.database.collection(self.key, self.kind, list(self.pending))
         for name, value in self.pending.items():
             if value is not None:
                 self.database.check_size(len(self.key), len(name) + len(value))
+        if summary.timed:
+            self.claim(summary)
+            text = summary.text()
+        if self.paged is not None or not self.database.keep_with_summary(self.key, self.pending, text):
+            self.write_items()
+            if summary.timed or self.kind is StoredHash:
+                self.database.put_summary(self.key, text)
+        return self.follow_summary(summary)
+
+    cdef int write_items(self) except -1:
+        """Keep the pending changes, and room for the summary."""
+        cdef Hash items = self.paged if self.whole is None else self.whole
+        cdef bytes name, value
+        cdef Py_ssize_t size = 3 * (len(self.key) + HEAD_BYTES + <Py_ssize_t>self.shared.packed_bytes_max)
+        if items is None:
+            items = self.database.collection(self.key, self.kind, list(self.pending))
+        for name, value in self.pending.items():
             size += len(self.key) + len(name) + (0 if value is None else len(value))
         self.shared.set_aside(len(self.pending) + 2, size)
         cdef bint was_searched = items.is_searched
@@ -397,17 +456,13 @@ cdef class ExpiringHash(Hash):
                 items.set(name, value, name in self.counters)
         items.is_searched = was_searched   # these deadline items are real
         self.database.keep(self.key, items)
-        return self.write_summary(summary)
+        return 0
 
-    cdef int write_summary(self, Summary summary) except -1:
+    cdef int follow_summary(self, Summary summary) except -1:
+        """Tell the schedule and the index of what was written."""
         cdef DeadlineIndex index
         if not summary.timed:
-            self.schedule.drop_index(self.place)
-            if self.kind is StoredHash:
-                self.database.put_summary(self.key, None)
-            return 0
-        self.claim(summary)
-        self.database.put_summary(self.key, summary.text())
+            return self.schedule.drop_index(self.place)
         self.schedule.note(self.place[0], self.key, max(summary.first_ms, self.now_ms))
         index = self.schedule.index(self.place, summary.epoch)
         if index is not None:
@@ -506,7 +561,7 @@ def replace_with_deadlines(database, bytes key, fields, uint64_t deadline_ms=0):
     """Store a hash of [(field, value, deadline or 0), ...] in place of whatever a key has, as
     `Database.replace` does. Fields are distinct; those that have expired are left out."""
     cdef Hash items = Hash()
-    cdef Summary summary = Summary()
+    cdef Summary summary = summary_from(None)
     now_ms = database.shared.clock.now_ms
     cdef bint has_imitation = False
     for field, value, field_ms in fields:
@@ -526,12 +581,12 @@ def replace_with_deadlines(database, bytes key, fields, uint64_t deadline_ms=0):
 
 def count_fields(bytes summary):
     """Return how many fields a summary counts, including those that have expired."""
-    return Summary(summary).fields if len(summary) == SUMMARY.size else 0
+    return summary_from(summary).fields if len(summary) == SUMMARY_BYTES else 0
 
 
 def copy_summary(database, bytes key, bytes text):
     """Give a hash whose items were just written from elsewhere their summary, or b"" for a void one."""
-    cdef Summary summary = Summary(text or None)
+    cdef Summary summary = summary_from(text or None)
     summary.epoch = 0, 0
     database.put_summary(key, summary.text() if text else text)
     database.shared.field_schedule.note(database.database, key, summary.first_ms)
@@ -550,7 +605,12 @@ def stored_deadline(bytes name, bytes value):
 cdef bytes deadline_name(bytes field, bytes value):
     cdef char[8] fingerprint
     put_u64(fingerprint, 0 if is_number(value) else crc32(value) or 1)
-    return MARKER + fingerprint[:FIELD_AT - MARKER_BYTES] + field
+    cdef bytes name = PyBytes_FromStringAndSize(NULL, FIELD_AT + len(field))
+    cdef char* at = PyBytes_AS_STRING(name)
+    memcpy(at, <const char*>MARKER, MARKER_BYTES)
+    memcpy(at + MARKER_BYTES, fingerprint, FIELD_AT - MARKER_BYTES)
+    memcpy(at + FIELD_AT, <const char*>field, len(field))
+    return name
 
 
 cdef bint is_number(bytes value) except -1:
@@ -572,6 +632,15 @@ cdef inline bint is_deadline(bytes name, bytes value) except -1:
         name.startswith(MARKER))
 
 
+cdef inline bint counts_as(Summary summary, dict pending, bytes name, bytes value,
+                           uint64_t sought_ms) except -1:
+    """Count an item if it is a deadline that is not pending. Return whether it is that and the sought one."""
+    if not is_deadline(name, value) or name in pending:
+        return False
+    summary.count(u64_at(<const uint8_t*>value))
+    return sought_ms != 0 and u64_at(<const uint8_t*>value) == sought_ms
+
+
 cdef list entries_in(list items):
     """Return [(deadline, name), ...] of the deadline items among [(name, value), ...]."""
     return [(deadline_in(value), name) for name, value in items if is_deadline(name, value)]
@@ -582,7 +651,10 @@ cdef bint has_deadline_item(Hash items) except -1:
     cdef Place place = Place(NULL, 0)
     cdef Py_ssize_t rank = 0
     if items.fields.few is not None:
-        return len(entries_in(items.items())) > 0
+        for name, value in items.fields.few.items():
+            if is_deadline(name, value):
+                return True
+        return False
     while not items.is_searched and reach(items.fields.many, &place, rank):
         if is_deadline(<bytes>item_at(place).text, <bytes>item_at(place).value):
             return True

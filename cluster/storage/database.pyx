@@ -217,6 +217,11 @@ cdef class Database:
         it (None). While there is one, `collection` gives an ExpiringHash (collections/expiring_hash.pyx)."""
         raise NotImplementedError
 
+    def keep_with_summary(self, key, changes, summary):
+        """Do `keep_packed` and `put_summary` as one write. Return False, and do nothing, unless the hash is
+        small, stays so, and can be changed in its bytes."""
+        return False
+
     def summary_if_ended(self, key):
         """Return the summary of a hash that is absent because its last field has expired, and that nobody has
         deleted since. Return None for any other key."""

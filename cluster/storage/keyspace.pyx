@@ -13,7 +13,7 @@ reads, it is run with `Shared.on_the_spot`: then reads go to the disk themselves
 What commands may ask of a Keyspace is declared in database.pyx, for the keyspaces of a cluster as well.
 """
 
-from cluster.collections.expiring_hash import ExpiringHash, StoredHash, copy_summary
+from cluster.collections.expiring_hash import StoredHash, copy_summary
 from cluster.collections.hash import Hash
 from cluster.versions.causal import Copy, observe
 from cluster.errors import NeedsDisk, StoreError, WrongType
@@ -29,6 +29,7 @@ from cluster.storage import key_pages
 from cluster.storage.limits import LENGTH_MAX
 from cluster.storage.residents import location_of, point_to
 from cluster.collections.collection cimport Collection
+from cluster.collections.expiring_hash cimport ExpiringHash, expiring_hash
 from cluster.collections.list cimport end_position
 from cluster.storage cimport limits
 from cluster.storage.item_records cimport ID_BYTES
@@ -42,6 +43,7 @@ from cluster.versions.packed cimport (
     Packed, changed_packed, new_packed, open_packed, packed_items, timed_packed)
 from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state cimport unwrap
+from cluster.versions.summarized cimport plain_head, summarized_head, summary_in
 from cluster.versions.summary cimport is_summarized
 from cluster.versions.value_types import TYPE_NAMES
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -270,10 +272,24 @@ cdef class Keyspace(Database):
             copy_summary(self, key, summary)
 
     def put_summary(self, bytes key, bytes summary):
-        cdef Row row
-        if self.locate(key, &row) == FOUND:
+        cdef Row row, plain
+        if self.locate(key, &row) != FOUND:
+            return
+        text = plain_head(&row, &plain) if is_summarized(&row) else row.value[:row.value_bytes]
+        if text is None or not store_summarized(self, key, text, summary):
             self.store_head(key, summarize_alone(
                 read_head(&row), summary, self.shared.clock.tick(), self.shared.actor))
+
+    def keep_with_summary(self, bytes key, dict changes, bytes summary):
+        cdef Row row
+        if self.locate(key, &row) != FOUND or not is_head(&row):
+            return False
+        if is_summarized(&row):
+            plain = plain_head(&row, &row)
+            if plain is None:
+                return False
+        text = changed_packed(&row, changes, self.shared.packed_items_max, self.shared.packed_bytes_max)
+        return bool(text) and store_summarized(self, key, text, summary)
 
     def summary_if_ended(self, bytes key):
         cdef Row row
@@ -290,7 +306,7 @@ cdef class Keyspace(Database):
     cpdef object collection(self, bytes key, kind, names=None):
         """The value of a key: see database.Database."""
         cdef Shared shared = self.shared
-        cdef Row row
+        cdef Row row, plain
         cdef Packed packed
         cdef Resident resident
         if self.locate(key, &row) == ABSENT:
@@ -298,9 +314,13 @@ cdef class Keyspace(Database):
         if not is_head(&row):
             raise WrongType
         if is_summarized(&row):
+            text = plain_head(&row, &plain)
             if kind is Hash:
-                return ExpiringHash(self, key, summary_of(read_head(&row)), names)
+                summary = summary_of(read_head(&row)) if text is None else summary_in(&row)
+                return expiring_hash(self, key, summary, names, text)
             kind = Hash if kind is StoredHash else kind
+            if text is not None:
+                row = plain
         if row.value[2] != (<bytes>kind.tag)[0]:
             raise WrongType
         if is_spread(&row):
@@ -560,6 +580,17 @@ cdef int move_large(Keyspace keyspace, bytes key, Resident resident, uint64_t de
     keyspace.shared.set_aside(4, 4 * (len(key) + len(resident.prefix)) + HEADS_BYTES)
     resident.move_to(stored_key(keyspace.database, key))
     return store_large_head(keyspace, key, new_head(keyspace, resident.kind.tag, deadline_ms), resident)
+
+
+cdef bint store_summarized(Keyspace keyspace, bytes key, bytes plain, bytes summary) except -1:
+    """Store a plain head with a summary. Return False, and do nothing, if that takes a Head."""
+    cdef Row row
+    row.hlc, row.actor = keyspace.shared.clock.tick(), keyspace.shared.actor | 1
+    row.annotation, row.tombstone = 0, False
+    cdef bytes text = summarized_head(plain, summary, &row)
+    if text is not None:
+        keyspace.store_row(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), &row)
+    return text is not None
 
 
 cdef Head new_head(Keyspace keyspace, bytes tag, uint64_t deadline_ms):

@@ -1,0 +1,1 @@
+DEADLINE_MS_MAX: int

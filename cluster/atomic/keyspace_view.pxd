@@ -11,6 +11,7 @@ cdef class KeyspaceView(Database):
     cdef readonly object local
     cdef bytes last_key, last_stored       # most commands name their key several times
     cdef dict loaded                       # stored key -> (a head's bytes, its small Collection), or None
+    cdef uint64_t given_deadline_ms        # the last that a collection got; its head may have a later one
     cdef object load(self, bytes stored, kind)
     cdef bytes stored(self, bytes key)
     cdef bytes stored_of(self, const char* key, Py_ssize_t key_bytes)

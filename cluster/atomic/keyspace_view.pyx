@@ -269,7 +269,9 @@ cdef class KeyspaceView(Database):
         view, stored = self.view, self.stored(key)
         if record.head is None:
             view.annotate(stored, record.hlc, record.actor, deadline_ms)
-        elif record.head.spread:
+            return
+        self.given_deadline_ms = deadline_ms
+        if record.head.spread:
             view.large.expire(stored, record.head, deadline_ms)
             if summary := summary_of(record.head):         # that may have changed its witness
                 self.put_summary(key, summary)
@@ -424,6 +426,7 @@ cdef class KeyspaceView(Database):
         head = change(None, tag, items, view.clock.now_ms, hlc, collection_actor(view))
         if deadline_ms:
             head = expire(head, deadline_ms, hlc, collection_actor(view))
+            self.given_deadline_ms = deadline_ms
         if state.head is not None and state.head.spread:       # replicas keep a large one large, and in place
             view.large.spread(stored, over_text(join(state.head, head), hlc - 1))
         else:

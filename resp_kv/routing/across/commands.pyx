@@ -34,8 +34,8 @@ cdef KeyspaceView keyspace_of(CommandContext context, Share share):
 
 cdef bytes run_commands(CommandContext context, Share share, bint is_late):
     """Return their replies. They are `late` if the clock has been put back to the time of their attempt.
-    One that then replaces a deadline which is due clears that of the share. Raises NeedsDisk and
-    StoreError."""
+    The share's deadline then follows those that they give a collection, and is cleared if they remove one
+    that is due. Raises NeedsDisk and StoreError."""
     cdef KeyspaceView keyspace = keyspace_of(context, share)
     cdef const char* at = share.commands
     cdef const char* end = at + len(share.commands)
@@ -53,7 +53,7 @@ cdef bytes run_commands(CommandContext context, Share share, bint is_late):
                 look_at(keyspace.view, share.key, &sight)
                 if row.route == VERSIONED and not (has_written or sight.is_live):
                     note_placeholder(keyspace, share, sight.version)
-                has_written = True
+                has_written, keyspace.given_deadline_ms = True, 0
                 ttl_hlc = stamp_of_due_deadline(keyspace.view, share.key, share.deadline_ms)
             began_ns = monotonic_ns()
             run_words(context, row, parser.argv, parser.argc)
@@ -61,8 +61,9 @@ cdef bytes run_commands(CommandContext context, Share share, bint is_late):
             number += 1
             if not (is_late and row.is_write):
                 continue
-            if ttl_hlc != stamp_of_due_deadline(keyspace.view, share.key, share.deadline_ms):
-                share.deadline_ms = 0
+            if keyspace.given_deadline_ms or (
+                    ttl_hlc != stamp_of_due_deadline(keyspace.view, share.key, share.deadline_ms)):
+                share.deadline_ms = keyspace.given_deadline_ms
             if sight.is_live and sight.is_collection:
                 keep_deadline(keyspace, share.key, sight.deadline_ms)
     except (ProtocolError, CommandError):

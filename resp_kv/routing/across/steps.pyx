@@ -420,9 +420,10 @@ cdef class Run:
         remove_mark(keyspace_of(self.context, share), share.key, &held, share.deadline_ms)
         look_at(self.view, share.key, &free)
         cdef bint was_due = stamp_of_due_deadline(self.view, share.key, share.deadline_ms) != 0
+        cdef uint64_t held_deadline_ms = share.deadline_ms
         if commits and held.is_marked and (share.has_effects or not free.is_live or free.has_timed_fields):
             replies = run_commands(self.context, share, True)
-        if was_due:
+        if was_due or share.deadline_ms != held_deadline_ms:
             end_if_prolonged(self.view, share.key, share.deadline_ms)
         look_at(self.view, share.key, &last)
         if last.has_timed_fields and self.purge_hash(share):

@@ -45,3 +45,21 @@ def test_a_hash_ends_once_with_its_last_field(fields, step, command, reply):
         client.call("KV.HPURGE", "k")
         cluster.wait_ms(100)
         assert (waiter, len(listener.messages)) == ([[0]], 1)
+
+
+@pytest.mark.parametrize("fields", [1, 200])
+@pytest.mark.parametrize(("commands", "is_left"), [
+    (["HSET k a 1", "PEXPIRE k 100"], False), (["PEXPIRE k 100", "HSET k a 1"], False),
+    (["DEL k", "HSET k a 1", "PEXPIRE k 100"], False), (["HSET k a 1", "PEXPIRE k 100", "PERSIST k"], True),
+    (["PEXPIRE k 100", "DEL k", "HSET k a 1"], True), (["HSET k a 1", "PEXPIRE k 1000"], True)])
+def test_a_deadline_of_the_transaction_itself_may_pass_before_its_commit(fields, commands, is_left):
+    with five_nodes() as cluster:
+        client = cluster.connect(0)
+        client.call("HSET", "k", *PAIRS[:2 * fields])
+        stop, replies = stop_before(cluster, Step.DECIDE, client, multi(*commands, "EXISTS k", "INCR a"))
+        cluster.wait_ms(300)
+        waiter = begin(cluster.connect(1), [["HSETNX", "k", "a", 2]])
+        cluster.wait_ms(5)
+        assert outcome(cluster, stop, replies)[-2:] == [1, 1]
+        cluster.wait_until(lambda: waiter)
+        assert waiter == [not is_left]

@@ -269,7 +269,8 @@ class ClusterNode(membership.Events):
                 and self.env.steady_ms() >= coordinator.leases.distant_ms
                 and not (standings.demoted or standings.reviews.welcomes or self.register.wishes
                          or self.gathering.offers or self.repairer.rate.later or self.mender.work
-                         or self.repairer.has_backlog or coordinator.behind.requests or coordinator.behind.frames))
+                         or self.repairer.has_backlog or coordinator.behind.requests
+                         or coordinator.behind.frames))
 
     def clock_is_heard(self, member, clock_ms):
         """What the clock of another member shows. True: this node goes by another time from now on, or knows

@@ -1,5 +1,5 @@
-"""A long value is logged once on each node, its patch is found once in the cluster, and every reader of the log
-still gets all of it. Node 0 is the leader."""
+"""A long value is logged once on each node, its patch is found once in the cluster, and every reader of the
+log still gets all of it. Node 0 is the leader."""
 
 import random
 import shutil
@@ -152,7 +152,7 @@ def write_in_bursts(nodes, draw, bursts, between):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [0, 1, *[pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 20)]])
+@pytest.mark.parametrize("seed", [0, 1, *[pytest.param(one, marks=pytest.mark.long) for one in range(2, 20)]])
 def test_a_crash_at_any_point_keeps_the_data_and_the_open_entries(start, tmp_path, seed):
     nodes, draw, snapshots = start(3 + seed % 2 * 2), random.Random(seed), []
 

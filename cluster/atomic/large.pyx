@@ -58,13 +58,15 @@ class MustLock(StoreError):
 
 cdef class Draft:
     """What one run has done to a collection. `changes` is {subkey: value, or None for gone}, and `added` are
-    those of them that are numbers which were added to. It `is_new` if it has replaced all that was there."""
+    those of them that are numbers which were added to, or None. It `is_new` if it has replaced all that was
+    there."""
 
     cdef int note(self, dict changes, added) except -1:
         """What a run sets stays set, whatever it adds later."""
         if not added and not self.added:
             PyDict_Update(self.changes, changes)
             return 0
+        self.added = self.added or set()
         for subkey, value in changes.items():
             if subkey not in added:
                 self.added.discard(subkey)
@@ -229,7 +231,7 @@ cdef class LargeCollections:
 
     cdef Draft add_draft(self, bytes stored, WorkingCopy copy):
         cdef Draft draft = Draft.__new__(Draft)
-        draft.copy, draft.changes, draft.added = copy, {}, set()
+        draft.copy, draft.changes = copy, {}
         self.drafts[stored] = draft
         if copy.index is not None:
             self.use(copy.index)
@@ -442,7 +444,8 @@ cdef class LargeCollections:
             head.adds.get(collection_actor(self.view) >> 32, 0), collection_actor(self.view))
         copy.index.allow_waiting(False)
         for subkey, value in draft.changes.items():
-            writes.write(subkey, value, subkey in draft.added, value is not None and copy.lacks(subkey))
+            writes.write(subkey, value, draft.added is not None and subkey in draft.added,
+                         value is not None and copy.lacks(subkey))
         draft.versions = writes.versions
         draft.checksum = writes.added + (0 if draft.is_new else copy.checksum - writes.removed)
         copy.is_writing = True

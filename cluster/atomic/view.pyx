@@ -381,6 +381,7 @@ cdef class View:
         cdef State state = None
         cdef Row row
         cdef int answer
+        cdef bint is_replaced
         if self.coordinator is None:
             return None
         if self.leader is None:
@@ -388,7 +389,8 @@ cdef class View:
             if state is None and has_shared_read(self, key):
                 state = self.coordinator.replica.known(key)
         elif (answer := self.read_own(key, &row)) != PENDING:
-            state = state_of(&row) if answer == FOUND else unwritten()
+            is_replaced = answer == FOUND and is_replaced_by_staged(self, key, &row)
+            state = state_of(&row) if answer == FOUND and not is_replaced else unwritten()
         if state is not None and self.coordinator.replica.staged_hlc(key):
             state = merge(self.staged_state(key) or state, state)
         if state is None or (state.head is not None and state.head.spread and self.locked
@@ -856,6 +858,17 @@ cdef int lend_state(View view, bytes key, State state, Row* row) except -1:
         pair = view.encoded[key] = state, version_of(key, state)
     (<Version>pair[1]).lend(row)
     return FOUND
+
+
+cdef bint is_replaced_by_staged(View view, bytes key, const Row* stored) except -1:
+    """Return whether the run sees a staged head that has all of a stored one, which need not be decoded."""
+    cdef Leader leader = view.leader_of(key) if view.coordinator.replica.staged_hlc(key) else None
+    cdef Version staged = None if leader is None else leader.staged.get(key)
+    cdef Row row
+    if staged is None:
+        return False
+    staged.lend(&row)
+    return is_head(&row) and replaces(&row, stored)
 
 
 cdef bint replaces(const Row* newer, const Row* older) except -1:

@@ -17,6 +17,9 @@ cdef class Fields:
     cdef Tree many
     cdef bint is_paged
     cdef dict arrival              # of a paged one that has few short names: these, in their order; else None
+    cdef bint is_arrival_shared    # so it is copied before it changes
+    cdef dict share_arrival(self)
+    cdef dict own_arrival(self)
     cdef int attach(self, Tree tree) except -1
     cdef Py_ssize_t size(self) noexcept
     cdef object get(self, bytes name)

@@ -42,6 +42,16 @@ cdef class Fields:
         self.few, self.many, self.is_paged, self.arrival = None, tree, True, None if tree.size else {}
         return 0
 
+    cdef dict share_arrival(self):
+        """Return the order of the names, which stays as it is whatever happens to these fields."""
+        self.is_arrival_shared = True
+        return self.arrival
+
+    cdef dict own_arrival(self):
+        if self.is_arrival_shared:
+            self.arrival, self.is_arrival_shared = self.arrival.copy(), False
+        return self.arrival
+
     cdef Py_ssize_t size(self) noexcept:
         return self.many.size if self.few is None else len(self.few)
 
@@ -55,12 +65,14 @@ cdef class Fields:
     cdef bint put(self, bytes name, object value) except -1:
         """Whether the name is new."""
         cdef Py_ssize_t before
-        if self.arrival is not None:
-            self.arrival[name] = None
-            if len(self.arrival) > FEW or len(name) > SHORT_BYTES:
-                self.arrival = None
         if self.few is None:
-            return self.many.put(name_hash(name), name, value)
+            if not self.many.put(name_hash(name), name, value):
+                return False
+            if self.arrival is not None and len(self.arrival) < FEW and len(name) <= SHORT_BYTES:
+                self.own_arrival()[name] = None
+            else:
+                self.arrival = None
+            return True
         before = len(self.few)
         self.few[name] = value
         if len(self.few) > FEW:
@@ -88,8 +100,8 @@ cdef class Fields:
         if self.few is not None:
             return self.few.pop(name, None) is not None
         cdef bint was_there = self.many.remove(name_hash(name), name)      # first, as it may raise NeedsDisk
-        if self.arrival is not None:
-            self.arrival.pop(name, None)
+        if was_there and self.arrival is not None:
+            self.own_arrival().pop(name, None)
         return was_there
 
     cdef list items(self, int part):

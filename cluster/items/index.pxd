@@ -1,13 +1,15 @@
 from cluster.items.layout cimport LiveItem
+from cluster.items.spans cimport Spans
 from cluster.storage.residents cimport Resident
 from cluster.versions.head cimport Head
+from cluster.versions.opened cimport Opened
 from cluster.versions.row cimport Row
 from libc.stdint cimport int64_t, uint64_t
 
 
 cdef class Watcher:
     cdef int item_applied(self, bytes key, const Row* row, LiveItem old, LiveItem new) except -1
-    cdef int head_stored(self, Head head) except -1
+    cdef int head_stored(self, uint64_t hlc) except -1
     cdef int index_changed(self) except -1
 
 
@@ -16,8 +18,7 @@ cdef class ItemIndex(Resident):
     cdef readonly bytes stored, items      # the key that the items lie under, and their prefix
     cdef bytes stored_items, root_key      # as the store has them
     cdef readonly dict cover
-    cdef dict oldest, newest               # node -> timestamps of the items that were counted
-    cdef uint64_t noted_hlc, noted_actor   # the dot that these have taken in last
+    cdef Spans spans                       # of the items that were counted
     cdef readonly uint64_t checksum, confirmed_hlc
     cdef uint64_t expected_checksum, expected_hlc      # of the last head that vouches for its items
     cdef uint64_t stamp, swept_hlc
@@ -31,9 +32,9 @@ cdef class ItemIndex(Resident):
     cdef LiveItem item_at(self, bytes key)
     cdef int begin_change(self) except -1
     cdef int update(self, bytes key, LiveItem old, LiveItem new) except -1
-    cdef int note_dot(self, uint64_t hlc, uint64_t actor) except -1
     cdef tuple holder(self)
     cdef int note_head(self, Head head) except -1
+    cdef bint note_usual_head(self, const Opened* head) except -1
     cpdef int fit(self, dict cover) except -1
     cpdef int count_again(self) except -1
     cdef int clear(self) except -1

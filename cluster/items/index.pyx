@@ -24,7 +24,8 @@ from cluster.collections.big_endian cimport number_at
 from cluster.collections.sorted_set cimport number_of
 from cluster.errors import NeedsDisk, StoreError
 from cluster.items.claims cimport claim_key, holder_of
-from cluster.items.layout cimport LOOSE, TREE, has_witness, live_item, record_key, stored_at
+from cluster.items.layout cimport (
+    LOOSE, TREE, has_opened_witness, has_witness, live_item, record_key, stored_at)
 from cluster.paging cimport dead_records, directory
 from cluster.paging.inventory cimport are_many, encode_dead, take_dead
 from cluster.paging.page cimport BOUND_BYTES_MAX, decode_children, encode_children
@@ -37,7 +38,7 @@ from cluster.storage.shared cimport Shared
 from cluster.storage.store cimport ABSENT, FOUND, PENDING
 from cluster.versions.fields cimport (
     Input, put_number, put_text, put_u64, take_number, take_text, take_u64, text_bytes)
-from cluster.versions.head cimport clock_bytes, exists, is_covered, put_clock, renamed_hlc, take_clock
+from cluster.versions.head cimport clock_bytes, covered_hlc, exists, put_clock, renamed_hlc, take_clock
 from cluster.versions.joining cimport item_cover, join_clocks
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
@@ -58,7 +59,7 @@ cdef class Watcher:
         """The replica was given `row`. The item was `old` and is `new`, which may be the same object."""
         raise NotImplementedError
 
-    cdef int head_stored(self, Head head) except -1:
+    cdef int head_stored(self, uint64_t hlc) except -1:
         raise NotImplementedError
 
     cdef int index_changed(self) except -1:
@@ -75,7 +76,7 @@ cdef class ItemIndex(Resident):
         self.stored, self.stored_items = head_key(items), stored_at(items)
         self.root_key = stored_at(self.stored) + items[-KIND_BYTES:]
         self.residents, self.must_not_wait = residents, True
-        self.keeps_dead = True
+        self.keeps_dead, self.spans = True, Spans()
 
     def open(self):
         """Read the root, or else begin to count the items. Waits for the disk."""
@@ -101,7 +102,7 @@ cdef class ItemIndex(Resident):
             self.checksum, self.confirmed_hlc = take_u64(&source), take_u64(&source)
             self.size, self.cursor = take_u64(&source), take_text(&source) or None
             self.cover = take_clock(&source)
-            self.oldest, self.newest = take_clock(&source), take_clock(&source)
+            self.spans.take(&source)
             self.last_page_id = take_number(&source)
             for tree in self.trees:
                 take_top(tree, &source)
@@ -225,7 +226,7 @@ cdef class ItemIndex(Resident):
             self.checksum -= old.digest
         if new is not None:
             self.checksum += new.digest
-            self.note_dot(new.hlc, new.actor)
+            self.spans.note(new.hlc, new.actor >> 32)
         if place[0] != TREE:
             return update_loose(self, either.text, old, new) if place[0] == LOOSE else 0
         before = None if old is None else tree.decoded(old.value)
@@ -263,15 +264,6 @@ cdef class ItemIndex(Resident):
             return
         self.activate()
 
-    cdef int note_dot(self, uint64_t hlc, uint64_t actor) except -1:
-        if hlc != self.noted_hlc or actor != self.noted_actor:
-            self.noted_hlc, self.noted_actor, node = hlc, actor, actor >> 32
-            if hlc > <uint64_t>self.newest.get(node, 0):
-                self.newest[node] = hlc
-            if hlc <= <uint64_t>self.oldest.get(node, hlc):
-                self.oldest[node] = hlc
-        return 0
-
     def count_up_to(self, list keys, bytes cursor):
         """Count the items under these keys, which are all from the old cursor up to the new one."""
         cdef LiveItem item
@@ -297,7 +289,22 @@ cdef class ItemIndex(Resident):
             self.expected_checksum, self.expected_hlc = head.checksum, head.hlc
         if cover != self.cover and not is_within(cover, self.cover):
             self.fit(cover if is_within(self.cover, cover) else join_clocks(cover, self.cover))
-        return 0 if self.watcher is None else self.watcher.head_stored(head)
+        return 0 if self.watcher is None else self.watcher.head_stored(head.hlc)
+
+    cdef bint note_usual_head(self, const Opened* head) except -1:
+        """`note_head` for one without an origin. Return False, and do nothing, unless the index has followed
+        such a head so far, and its cover stays."""
+        cdef Py_ssize_t i
+        if self.renamed_hlc or self.is_damaged:
+            return False
+        for i in range(head.cover.count):
+            if head.cover.hlcs[i] > covered_hlc(self.cover, head.cover.nodes[i]):
+                return False
+        if has_opened_witness(head):
+            self.expected_checksum, self.expected_hlc = head.checksum, head.newest.hlc
+        if self.watcher is not None:
+            self.watcher.head_stored(head.newest.hlc)
+        return True
 
     cpdef int fit(self, dict cover) except -1:
         """Count what lives under this cover from now on. Raises WriteRefused."""
@@ -309,10 +316,10 @@ cdef class ItemIndex(Resident):
         if not has_grown or self.cursor is not None:
             self.count_again()
         elif self.size == 0:
-            self.oldest, self.newest, self.noted_hlc = {}, {}, 0
-        elif is_within(self.newest, cover):
+            self.spans = Spans()
+        elif self.spans.are_all_covered(cover):
             self.clear()
-        elif any([is_covered(cover, hlc, node << 32) for node, hlc in self.oldest.items()]):
+        elif self.spans.is_any_covered(cover):
             count_survivors(self, before)
         return 0
 
@@ -336,8 +343,8 @@ cdef class ItemIndex(Resident):
             add_loose_tree(self)
         for tree in self.trees:
             directory.clear(tree, dead.get(tree.section, 0))
-        self.oldest, self.newest, self.cursor, self.scan, self.is_damaged = {}, {}, None, None, False
-        self.checksum = self.confirmed_hlc = self.noted_hlc = self.last_page_id = self.size = 0
+        self.spans, self.cursor, self.scan, self.is_damaged = Spans(), None, None, False
+        self.checksum = self.confirmed_hlc = self.last_page_id = self.size = 0
         self.residents.hold(self)
         self.begin_change()
         return 0 if self.watcher is None else self.watcher.index_changed()
@@ -366,13 +373,13 @@ cdef class ItemIndex(Resident):
         cdef PagedTree tree
         cdef bytes cursor = self.cursor or b""
         cdef bytes start = PyBytes_FromStringAndSize(NULL, FIXED_BYTES + text_bytes(cursor) + (
-            clock_bytes(self.cover) + clock_bytes(self.oldest) + clock_bytes(self.newest)))
+            clock_bytes(self.cover) + self.spans.encoded_bytes()))
         if self.cursor is None and self.checksum == self.expected_checksum:
             self.confirmed_hlc = max(self.confirmed_hlc, self.expected_hlc)
         cdef char* at = put_u64(start, max((<Shared>self.shared).clock.last, self.stamp + 1))
         at = put_u64(put_u64(put_u64(at, self.id), self.swept_hlc), self.checksum)
         at = put_text(put_u64(put_u64(at, self.confirmed_hlc), self.size), cursor)
-        at = put_clock(put_clock(put_clock(at, self.cover), self.oldest), self.newest)
+        at = self.spans.put(put_clock(at, self.cover))
         cdef bytes root = start[:put_number(at, self.last_page_id) - <char*>start]
         cdef PagedTree loose = tree_of(self, LOOSE)
         cdef list tops = [tree.top for tree in self.trees if tree is not loose]

@@ -1,4 +1,5 @@
 from cluster.versions.head cimport Head
+from cluster.versions.opened cimport Opened
 from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.version cimport Version
@@ -28,3 +29,4 @@ cdef LiveItem live_item(bytes key, const Row* row, dict cover)
 cdef bint add_digest(uint64_t* total, bytes key, const Row* row, dict cover) except -1
 cpdef uint32_t witness_for(Head head) except? 0
 cdef bint has_witness(Head head) except -1
+cdef bint has_opened_witness(const Opened* head) noexcept

@@ -207,10 +207,27 @@ cpdef uint32_t witness_for(Head head) except? 0:
     """Return the witness of a writer who knew just the writes that a head knows. It is even, and never 0."""
     cdef uint64_t total = 0, node, hlc
     for node, hlc in head.adds.items():
-        total += fold(fold(0, node), hlc)
-    return <uint32_t>total & ~<uint32_t>1 or 2
+        total += digest_of_add(node, hlc)
+    return witness_from(total)
 
 
 cdef bint has_witness(Head head) except -1:
     """Return whether the checksum of a head is of all the writes that it knows."""
     return head.witness & ~<uint32_t>1 == witness_for(head)
+
+
+cdef bint has_opened_witness(const Opened* head) noexcept:
+    """`has_witness` for a head that is not decoded."""
+    cdef uint64_t total = 0
+    cdef Py_ssize_t i
+    for i in range(head.adds.count):
+        total += digest_of_add(head.adds.nodes[i], head.adds.hlcs[i])
+    return <uint32_t>head.witness & ~<uint32_t>1 == witness_from(total)
+
+
+cdef inline uint64_t digest_of_add(uint64_t node, uint64_t hlc) noexcept:
+    return fold(fold(0, node), hlc)
+
+
+cdef inline uint32_t witness_from(uint64_t total) noexcept:
+    return <uint32_t>total & ~<uint32_t>1 or 2

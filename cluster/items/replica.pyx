@@ -16,14 +16,17 @@ logging it, and a little of what it has missed.
 from cluster.errors import StoreError
 from cluster.items.claims cimport claim_key
 from cluster.items.index cimport is_within
-from cluster.items.layout cimport LiveItem, live_item, prefix_of, stored_at
+from cluster.items.layout cimport LiveItem, live_item, prefix_for, prefix_of, stored_at
 from cluster.placement.keys cimport (
     CLAIM_BYTES, ITEM_BIT, SLOTS, head_key_bytes, is_item_database, is_item_key, item_prefix_bytes, owner_of)
 from cluster.storage.flush_records cimport is_flush_key
 from cluster.storage.replica cimport COLD, SHORT_KEY_BYTES, TAKEN, slot_of
 from cluster.storage.store cimport FOUND, PENDING, Span
+from cluster.versions.expiry cimport has_expiry
+from cluster.versions.fields cimport Dot
 from cluster.versions.head cimport (
     cover_at, exists, head_record, is_covered, is_head, is_spread, items_in, read_head, renamed_hlc)
+from cluster.versions.opened cimport Opened, covers, open_any_head, open_head
 from cluster.versions.parcels cimport Change
 from cluster.versions.purging cimport credible, with_only
 from cluster.versions.row cimport newest_in
@@ -39,6 +42,7 @@ from cluster.items.places import ranges_of
 from cluster.items.removals import only_remove
 from cluster.storage.replica import Closed, FromTheFuture
 from cluster.storage.zones import ITEMS
+from cluster.versions.fields import Malformed
 from cluster.versions.head import EVERYBODY
 from cluster.versions.joining import delete, over_text, without_items
 from cluster.versions.state import from_record
@@ -217,7 +221,9 @@ cdef class IndexedReplica(Replica):
         if self.store.is_full and not self.is_admitted:
             self.admit([version_from(key[:key_bytes], row)], self.absorbing)
         if is_head(row) and is_spread(row) and slot_of(key) != SLOTS:
-            return self.store_large_head(key[:key_bytes], row)
+            stored = key[:key_bytes]
+            if not note_if_usual(self, stored, row):
+                return self.store_large_head(stored, row)
         return Replica.store_row(self, key, key_bytes, row)
 
     cdef int store_large_head(self, bytes stored, const Row* row) except -1:
@@ -296,6 +302,41 @@ cdef class IndexedReplica(Replica):
         for prefix in prefixes:
             self.has_items = self.may_have_items[owner_of(prefix[3])] = True
             self.indexes.discard(prefix)
+
+
+cdef bint note_if_usual(IndexedReplica replica, bytes stored, const Row* row) except -1:
+    """Tell its index of a large head that is stored as it is, which is nearly every one. Return False, and do
+    nothing, if `store_large_head` has to decode it."""
+    cdef uint64_t line_hlc = replica.lines[slot_of(stored) >> replica.slot_shift]
+    cdef Opened head
+    try:
+        if not open_any_head(row, &head) or head.size or head.origin_hlc:
+            return False
+        if 0 < line_hlc <= head.birth.hlc and not (
+                covers(&head.cover, Dot(line_hlc - 1, 0)) or holds_lasting_head(replica, stored)):
+            return False
+    except Malformed:
+        return False
+    cdef ItemIndex index = replica.indexes.held.get(prefix_for(stored, head.tag, head.generation))
+    if index is None or not index.note_usual_head(&head):
+        return False
+    replica.last = index                   # its items come next
+    return True
+
+
+cdef bint holds_lasting_head(Replica replica, bytes stored) except -1:
+    """Return True only if a stored key is a large collection that exists at any time. Raises Malformed."""
+    cdef Row row
+    cdef Opened head
+    cdef Py_ssize_t i
+    if replica.store.read(stored, <uint32_t>len(stored), &row) != FOUND or not is_head(&row):
+        return False
+    if not open_head(&row, &head) or not head.level or has_expiry(head.expiry):
+        return False
+    for i in range(head.adds.count):
+        if not covers(&head.cover, Dot(head.adds.hlcs[i], head.adds.nodes[i] << 32)):
+            return True
+    return False
 
 
 cdef inline bint is_item(const char* key) noexcept:

@@ -138,7 +138,7 @@ cdef class WorkingCopy(Watcher):
         elif self.value is None or self.has_unkept_changes():
             self.arrival = in_order(self.arrival, changes)
         else:                              # only the value knows of a name that was removed and added again
-            self.arrival = in_order((<Named>self.value).fields.arrival, {})
+            self.arrival = (<Named>self.value).fields.share_arrival()
         if self.value is not None and self.tag == c"x":
             self.index.loose_count = self.value.count_loose()
         return 0
@@ -175,8 +175,8 @@ cdef class WorkingCopy(Watcher):
             return self.tree.settle(number, text)
         return 0 if old is new else self.tree.follow(number, text, new)
 
-    cdef int head_stored(self, Head head) except -1:
-        if 0 < self.unborn_hlc <= head.hlc:
+    cdef int head_stored(self, uint64_t hlc) except -1:
+        if 0 < self.unborn_hlc <= hlc:
             self.unborn_hlc, self.value = 0, None
         return 0
 

@@ -226,6 +226,7 @@ cdef inline bint is_marked(Head head) except -1:
 
 
 cdef bint has_live_add(Head head, dict cover) except -1:
+    cdef uint64_t node, hlc
     for node, hlc in head.adds.items():
         if not is_covered(cover, hlc, node << 32):
             return True
@@ -386,7 +387,7 @@ cdef bint lifetime(Head head, Expiry* expiry):
 cpdef uint64_t key_deadline_ms(Head head) except? 0:
     """Return the deadline that TTL shows, 0 for none. The record's is earlier if all fields expire sooner."""
     cdef Item item
-    cdef uint64_t last = 0, deadline_ms = deadline_or_never(head.expiry)
+    cdef uint64_t node, hlc, last = 0, deadline_ms = deadline_or_never(head.expiry)
     if deadline_ms and is_timed(head, head.cover):
         if is_alone(head):                 # its only item is no write, but the place of its records
             return deadline_ms

@@ -20,7 +20,7 @@ cdef struct Clock:
 cdef struct Opened:            # `items` and `size`: those that were not taken yet
     Dot newest, birth, ttl, ttl_birth
     Expiry expiry
-    uint64_t generation, origin_hlc
+    uint64_t generation, origin_hlc, witness, checksum
     uint8_t tag, level
     bint counted
     Clock adds, cover

@@ -27,7 +27,6 @@ cdef bint open_any_head(const Row* row, Opened* out) except -1 nogil:
     cdef Dot renamed
     cdef Input home
     cdef Clock inherited
-    cdef bint has_origin
     source.at = <const uint8_t*>row.value
     source.end = source.at + row.value_bytes
     if take_byte(&source) != HEAD_VERSION:
@@ -48,14 +47,14 @@ cdef bint open_any_head(const Row* row, Opened* out) except -1 nogil:
         take_dot(&source, &out.ttl)
         take_dot(&source, &out.ttl_birth)
         out.expiry.word = take_u64(&source)
-    out.generation = out.origin_hlc = 0
+    out.generation = out.origin_hlc = out.witness = out.checksum = 0
     if flags & CHECKED:
         if not flags & SPREAD:
             return False
         out.generation = take_number(&source)
-        has_origin = take_number(&source) >> ORIGIN_BIT != 0
-        take_u64(&source)
-        if has_origin:
+        out.witness = take_number(&source)
+        out.checksum = take_u64(&source)
+        if out.witness >> ORIGIN_BIT:
             pass_text(&source, &home)
             take_dot(&source, &renamed)
             out.origin_hlc = renamed.hlc

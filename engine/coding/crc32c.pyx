@@ -37,7 +37,7 @@ cdef uint32_t product(uint32_t one, uint32_t other) noexcept nogil:
         for j in range(4):
             wide ^= ((one & fourth_bits << i) * (other & fourth_bits << j)) & fourth_bits << (i + j & 3)
     wide <<= 1
-    for i in range(4):
+    for _ in range(4):
         wide = table[wide & 0xFF] ^ (wide >> 8)
     return <uint32_t>wide
 

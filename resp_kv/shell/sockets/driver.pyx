@@ -102,8 +102,8 @@ cdef class Driver(Links):
         free(self.buffer)
         close(self.alarm.fd)
 
-    def __init__(self, Running node not None, EngineStore store, Clock clock, Traffic traffic, CommandIndex index,
-                 loop, background):
+    def __init__(self, Running node not None, EngineStore store, Clock clock, Traffic traffic,
+                 CommandIndex index, loop, background):
         self.node, self.store, self.clock, self.traffic = node, store, clock, traffic
         self.engine, self.index, self.loop, self.background = store.engine, index, loop, background
         self.connections = {}

@@ -29,9 +29,11 @@ UPGRADE := tests/upgrade/test_upgrade.py
 ON_TWO_CORES_EACH := -n $(shell echo $$((($$(nproc) + 1) / 2)))
 LINTERS := ruff types cython-lint cython-style
 SOURCES := $(shell find resp_kv engine cluster -name '*.pyx' -o -name '*.pxd' -o -name '*.h')
+SOURCES += $(filter-out %/__init__.py,$(wildcard $(patsubst %.pxd,%.py,$(filter %.pxd,$(SOURCES)))))
 # Compiled modules whose source is gone: Python would import them in place of what has come instead.
 LEFT_OVER := $(shell find resp_kv engine cluster -name '*.so' | while read -r file; do \
-	[ -e "$${file%%.*}.pyx" ] || [[ "$$file" == engine/_cython.* ]] || echo "$$file"; done)
+	[ -e "$${file%%.*}.pyx" ] || [ -e "$${file%%.*}.py" -a -e "$${file%%.*}.pxd" ] || \
+	[[ "$$file" == engine/_cython.* ]] || echo "$$file"; done)
 NEEDED := .venv/.needed
 TOOLS := .venv/.tools
 INSTALLED := .venv/.installed

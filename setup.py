@@ -1,4 +1,5 @@
-"""Builds the compiled hot path: every .pyx below the three packages is one extension module.
+"""Builds the compiled hot path: every .pyx below the three packages is one extension module, and so is every
+.py that has a .pxd with its C types beside it.
 
 Content decides what is built again, and file times do not. A module's fingerprint covers all that its C is
 made from: its sources, the .pxd files that they cimport, the directives and Cython's version. Cython's cache
@@ -65,6 +66,8 @@ HOT = ("engine.", "cluster.bus.wire", "cluster.collections.tree", "cluster.pagin
        "resp_kv.shell.", "resp_kv.commands.keys.key_bodies", "resp_kv.commands.strings.string_bodies")
 FAST = ["-O3"]
 LEAN = ["-O1", "-finline-small-functions", "-finline-functions", "-fpartial-inlining", "-fstrict-aliasing"]
+# The methods of a class with Python source can still be replaced, which the simulator's canaries rely on.
+HEAP_TYPES = ["-DCYTHON_USE_TYPE_SPECS=1"]
 # An object that is missing where a type promises one is then an exception, not the end of the process: what
 # peers and clients send may lead anywhere. The engine sees none of that; the others count without the GIL.
 NONE_CHECKS = {"nonecheck": True}
@@ -77,13 +80,17 @@ WITHOUT_NONE_CHECKS = (
 
 
 def extension(module, source):
-    return Extension(module, [source], extra_compile_args=(FAST if module.startswith(HOT) else LEAN) + FLAGS)
+    flags = (FAST if module.startswith(HOT) else LEAN) + FLAGS
+    if source.endswith(".py"):
+        flags += HEAP_TYPES
+    return Extension(module, [source], extra_compile_args=flags)
 
 
 def extensions():
     root = Path(__file__).parent
     for package in PACKAGES:
-        for source in sorted((root / package).rglob("*.pyx")):
+        typed = [file.with_suffix(".py") for file in (root / package).rglob("[!_]*.pxd")]
+        for source in sorted([*(root / package).rglob("*.pyx"), *filter(Path.exists, typed)]):
             relative = source.relative_to(root)
             module = ".".join(relative.with_suffix("").parts)
             yield extension(module, str(relative))
@@ -213,7 +220,7 @@ def fingerprint_of(ext: Extension) -> str:
 
 
 def sources_of(ext: Extension) -> set[str]:
-    """Return the .pyx, and all files that it cimports or includes, directly or not."""
+    """Return the source, and all files that it cimports or includes, directly or not."""
     found: set[str] = set()
     left = [] if ext.name == SHARED else [ext.sources[0]]
     while left:

@@ -126,6 +126,21 @@ def test_a_change_is_not_served_from_the_caches_and_the_way_back_is(clone, name,
     assert translated == 0 < compiled and clone.shown() == AT_FIRST
 
 
+def test_a_python_module_with_a_pxd_is_compiled_and_follows_both_files(clone):
+    (clone.folder / "engine/typed.py").write_text("def half(number):\n    return number / 2\n")
+    (clone.folder / "engine/typed.pxd").write_text("cpdef half(long number)\n")
+    ask = sys.executable, "-c", "from engine import typed; print(typed.__file__[-3:], typed.half(2 ** 40))"
+    clone.build()
+    assert clone.run(*ask).split() == [".so", str(2 ** 40 / 2)]
+    clone.edit("engine/typed.py", "/ 2", "/ 4")
+    clone.build()
+    assert clone.run(*ask).split() == [".so", str(2 ** 40 / 4)]
+    clone.edit("engine/typed.pxd", "long", "short")
+    clone.build()
+    with pytest.raises(AssertionError, match="OverflowError"):
+        clone.run(*ask)
+
+
 def test_a_flag_from_the_environment_is_not_served_from_the_caches(clone):
     clone.build()
     assert clone.build(CPPFLAGS="-DFLAG=4") == (0, 2) and clone.shown() == AT_FIRST | {"flag": 4}

@@ -14,7 +14,8 @@ def test_a_compiled_module_without_its_source_is_removed_before_it_is_imported(t
         (tmp_path / package / "steps").mkdir(parents=True)
     steps = tmp_path / "engine" / "steps"
     for name in ("schedule.py", "schedule.cpython-311-x86_64-linux-gnu.so",
-                 "flush.pyx", "flush.cpython-311-x86_64-linux-gnu.so"):
+                 "flush.pyx", "flush.cpython-311-x86_64-linux-gnu.so",
+                 "typed.py", "typed.pxd", "typed.cpython-311-x86_64-linux-gnu.so"):
         (steps / name).touch()
 
     planned = subprocess.run(["make", "-n", "build"], cwd=tmp_path, capture_output=True, text=True,

@@ -56,7 +56,8 @@ class Witness:
     def take_end(self, ticket: Ticket) -> Message | None:
         """Return the end of a pop whose HELD has come only now."""
         end = self.end_of(ticket)
-        self.early_ends.pop(ticket, None)
+        if self.early_ends:
+            self.early_ends.pop(ticket, None)
         return end
 
     def answer(self, member: int, ticket: Ticket, key: bytes) -> None:

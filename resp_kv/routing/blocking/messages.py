@@ -105,7 +105,7 @@ class LaneNumbers:
 
     def advance(self, ticket: Ticket) -> bool:
         """Note a ticket, and return whether it is newer than all of its lane."""
-        origin, session, number = ticket
+        origin, session, number = ticket[0], ticket[1], ticket[2]
         sessions = self.members.setdefault(origin, {})
         if session not in sessions:
             sessions[session] = {}
@@ -119,8 +119,9 @@ class LaneNumbers:
 
     def last_in(self, ticket: Ticket) -> int:
         """Return the greatest number in a ticket's lane, or 0."""
-        origin, session, number = ticket
-        return self.members.get(origin, {}).get(session, {}).get(number & LANE_MASK, 0)
+        sessions = self.members.get(ticket[0])
+        lanes = None if sessions is None else sessions.get(ticket[1])
+        return 0 if lanes is None else lanes.get(ticket[2] & LANE_MASK, 0)
 
 
 def frame_for(message: Message, ticket: Ticket, key: bytes, body: bytes = b"", **fields: int) -> bytes:
@@ -129,8 +130,13 @@ def frame_for(message: Message, ticket: Ticket, key: bytes, body: bytes = b"", *
     return frame
 
 
+def make_ticket(origin: int, session: int, number: int) -> Ticket:
+    """`Ticket(...)` without the interpreter."""
+    return tuple.__new__(Ticket, (origin, session, number))
+
+
 def ticket_in(header: dict[str, int]) -> Ticket:
-    return Ticket(header["member"], header["actor"], header["request"])
+    return make_ticket(header["member"], header["actor"], header["request"])
 
 
 def packed_numbers(numbers: list[int]) -> bytes:
@@ -141,7 +147,7 @@ def tickets_in(body: bytes, of: Ticket) -> list[Ticket]:
     """Return the tickets whose numbers a body lists, in the session `of` another one. Raises BadFrame."""
     if len(body) % 8:
         raise BadFrame("a damaged list of blocked clients")
-    return [Ticket(of[0], of[1], number) for number in unpack(f">{len(body) // 8}Q", body)]
+    return [make_ticket(of[0], of[1], number) for number in unpack(f">{len(body) // 8}Q", body)]
 
 
 def words_in(reply: bytes) -> list[bytes]:

@@ -13,7 +13,14 @@ from collections import deque
 from enum import Enum
 from typing import Any
 
-from resp_kv.routing.blocking.messages import LANE_BITS, LANE_MASK, NO_SESSION, Message, Ticket
+from resp_kv.routing.blocking.messages import (
+    LANE_BITS,
+    LANE_MASK,
+    NO_SESSION,
+    Message,
+    Ticket,
+    make_ticket,
+)
 
 DOUBTS_MAX = 100_000
 
@@ -43,7 +50,7 @@ class OwnPops:
             self.free_lanes.append(self.lanes)
             self.lanes += 1
         self.sequence += 1
-        ticket = Ticket(self.roster.me, self.session, self.sequence << LANE_BITS | self.free_lanes.pop())
+        ticket = make_ticket(self.roster.me, self.session, self.sequence << LANE_BITS | self.free_lanes.pop())
         self.stages[ticket] = Stage.AWAITED
         return ticket
 

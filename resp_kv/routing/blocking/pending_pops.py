@@ -36,7 +36,6 @@ and the other nodes that know of the pop die before they have stored it.
 
 from collections import OrderedDict
 from contextlib import suppress
-from dataclasses import dataclass
 from enum import Enum
 from functools import partial
 from typing import Any
@@ -77,18 +76,17 @@ class State(Enum):
     UNDOING = 3
 
 
-@dataclass(slots=True)
 class PendingPop:
-    ticket: Ticket
-    key: bytes
-    undo: PlainUndo | None = None    # None if it has a receipt
-    size: int = 0                    # as it counts towards BYTES_MAX
-    stored: StoredPop | None = None
-    store_ms: int = 0                # when it is stored, if another node has run it and it has a receipt
-    state: State = State.HELD
-    ask_ms: int = 0                  # HELD: when its end is asked for next
-    silent_ms: int = 0               # HELD: for how long that has been in vain
-    due_ms: int = 0                  # DUE: when the first turn begins. UNDOING: when RETURNED last came
+    """`undo` is None if it has a receipt, and `size` is what it counts towards BYTES_MAX."""
+
+    def __init__(self, ticket: Ticket, key: bytes, undo: PlainUndo | None = None, size: int = 0,
+                 stored: StoredPop | None = None, store_ms: int = 0) -> None:
+        self.ticket, self.key, self.undo, self.size, self.stored = ticket, key, undo, size, stored
+        self.store_ms = store_ms     # when it is stored, if another node has run it and it has a receipt
+        self.state = State.HELD
+        self.ask_ms = 0              # HELD: when its end is asked for next
+        self.silent_ms = 0           # HELD: for how long that has been in vain
+        self.due_ms = 0              # DUE: when the first turn begins. UNDOING: when RETURNED last came
 
 
 class PendingPops:
@@ -192,7 +190,8 @@ class PendingPops:
         frame = self.announcer.encoded(Message.HELD, ticket, key, self.announcer.take_along(ticket, key))
         self.announcer.send_held(ticket, key, frame)
         self.hold(PendingPop(ticket, key))
-        if (pop := self.pops.get(ticket)) is not None and pop.stored is None:
+        pop = self.pops.get(ticket)
+        if pop is not None and pop.stored is None:
             pop.stored = self.log.add(frame)
 
     def record_plain(self, ticket: Ticket, undo: PlainUndo) -> None:

@@ -6,17 +6,18 @@ The node that runs a pop writes the entry before it, to the same log, so no cras
 Free entries are reused, so there are as many as pops were ever in flight at once, with no gaps.
 """
 
-from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from cluster.errors import StoreError
 
 PREFIX = b"\x40\x04w"
 
 
-class StoredPop(NamedTuple):
-    log: "PopLog"
-    place: int                       # the index of its entry
+class StoredPop:
+    """`place` is the index of its entry."""
+
+    def __init__(self, log: "PopLog", place: int) -> None:
+        self.log, self.place = log, place
 
     def remove(self) -> None:
         self.log.removed.append(self.place)
@@ -52,10 +53,12 @@ class PopLog:
 
     def flush(self) -> None:
         """Free the removed entries, as far as the store takes writes."""
-        with suppress(StoreError):
-            while self.removed:
+        while self.removed:
+            try:
                 self.write(self.removed[-1], b"")
-                self.free.append(self.removed.pop())
+            except StoreError:
+                return
+            self.free.append(self.removed.pop())
 
     def write(self, index: int, frame: bytes) -> None:
         self.stamps[index] = max(self.stamps[index] + 1, self.clock.now_ms << 16)

@@ -18,7 +18,6 @@ A pop is confirmed, or given back in that way, by pending_pops.py.
 from collections.abc import Hashable
 from dataclasses import dataclass
 from enum import Enum
-from functools import cached_property
 from typing import Any
 
 from cluster.atomic.receipts import CANCELLED
@@ -84,7 +83,7 @@ class LeaderWait:
         self.is_ending = False           # its time is over, or CLIENT UNBLOCK has ended it
         self.answer: Any = None          # the reply value or CommandError that it has ended with
 
-    @cached_property
+    @property
     def keys(self) -> list[bytes]:
         return [stored_key(self.key[DATABASE_AT], key) for key in source_keys(self.command, self.args)]
 

@@ -5,7 +5,6 @@ is run again, it is put back first. If the job fails, its entry may or may not c
 dismissed, and its node asks for the receipt.
 """
 
-from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -26,8 +25,6 @@ REPLY_BYTES_MAX = 4 << 20            # that one job hands out; a sweep serves th
 
 class Waiter:
     """A blocking command in the queues of the leader. `key` is the first stored key that it waits for."""
-
-    __slots__ = ("ticket", "key", "row", "args", "resp", "demand", "timer", "renewed_ms", "is_over")
 
     def __init__(self, ticket: Ticket, key: bytes, row: Any, args: list[bytes], resp: int) -> None:
         self.ticket, self.key, self.row, self.args, self.resp = ticket, key, row, args, resp
@@ -140,6 +137,8 @@ def write_receipt(queues: Any, view: Any, waiter: Waiter, reply: bytes) -> bytes
     if waiter.row.is_write:
         receipts.write(view, queues.roster, waiter.ticket, waiter.key, receipt)
     if receipt.startswith(receipts.POPPED):
-        with suppress(StoreError):       # the store refuses the entry, too, and the next replica then leads
+        try:
             queues.pending_pops.record_receipt(waiter.ticket, waiter.key)
+        except StoreError:               # the store refuses the entry, too, and the next replica then leads
+            pass
     return receipt

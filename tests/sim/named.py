@@ -394,7 +394,7 @@ def truant(seed):
     options, random = begin("truant", seed, nodes=3, sharing=True, sloppy=False, hints=False,
                             documents=0, heal_ms=3000, last_ms=2900, modes=("plain",), expiring=0.0,
                             deleting=0.1, annotating=0.0, burial=False, roaming=1.0, resent=0.0,
-                            sticky=True, repair_interval_ms=6000, key_count=60)
+                            sticky=True, repair_interval_ms=6000, key_count=60, ranking=False)
     away = random.randrange(3)
     # Nobody may have waited for it, or it would be barred from leases: it goes before the clients come, and
     # after the moment in which nodes that have just started wait for everybody.

@@ -21,6 +21,7 @@ from cluster.node import ClusterNode, Options
 from cluster.placement.keys import HINTS_FIRST
 from cluster.repair.anti_entropy import Options as RepairOptions
 from cluster.repair.watermarks import note_lost_disk
+from cluster.standing.standings import Standings
 from cluster.storage.part_search import PartSearch
 from cluster.topology.voter import FILE as VOTES
 from cluster.versions.hlc import Clock
@@ -37,6 +38,15 @@ SYNC_MS = STEPS_MS = 1000
 WALK_MS = UNHURRIED_MS = 5
 FILE_MS_MAX = 20
 PROPOSE_MS, ANSWER_MS = 100, 4000          # as much sooner as everything
+
+
+class Unranked(Standings):
+    """Demotes nobody. Safety must not depend on that, but a demoted replica asks for no lease."""
+
+    __slots__ = ()
+
+    def apply(self, changed=0):
+        pass
 
 
 class Node(Environment, membership.Events):
@@ -88,6 +98,8 @@ class Node(Environment, membership.Events):
         self.hints, self.repairer, self.locks = self.whole.hints, self.whole.repairer, self.whole.locks
         if options.tables:
             use_tables(self)
+        if not options.ranking:
+            self.whole.standings.__class__ = Unranked
         if options.sharing:
             self.coordinator.leases.reads_a_write = self.coordinator.leases.reads_min = 0
         self.whole.moves.pauses_ms = PROPOSE_MS, PROPOSE_MS

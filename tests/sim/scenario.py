@@ -76,6 +76,7 @@ class Options:
     whole_database: bool = False           # for the keys of waiting/
     lease_reads: bool = True
     sharing: bool = False                  # whoever reads a partition shares its lease
+    ranking: bool = True                   # replicas that are behind or slow are demoted
     gossip: bool = False                   # says who is alive; otherwise the network knows
     gossip_ms: int = 200                   # a fifth of the product's period, since a run lasts seconds
     documents: int = 0                     # that come while clients work, see epochs.py

@@ -107,7 +107,11 @@ class Scheduler:
         open_parties: dict[object, Party] = {}
         for transaction in waiting:
             if not transaction.deadline.may_begin(self.roster, None):
-                transaction.answer(None, NO_TURN)
+                if self.waits_at_a_distance(transaction, awaited):
+                    awaited.update(transaction.divided.keys)
+                    self.waiting.append(transaction)
+                else:
+                    transaction.answer(None, NO_TURN)
                 continue
             if self.pauses and transaction.holds_keys and self.is_paused():
                 self.renew(transaction)
@@ -126,6 +130,14 @@ class Scheduler:
             party.add(transaction)
         for party in parties:
             Driver(self.run(party)).go_on()
+
+    def waits_at_a_distance(self, transaction: Transaction, awaited: set[bytes]) -> bool:
+        """One distant attempt can outlast the deadlines of those behind it, if it stands in a moving queue
+        at a leader. It has a deadline itself, and only its end shows whether they have more time."""
+        keys = transaction.divided.keys
+        return bool(self.roster.farthest_ms and transaction.holds_keys
+                    and not self.roster.defaults.is_short(transaction.job.levels.write_timeout_ms)
+                    and not (self.used.isdisjoint(keys) and awaited.isdisjoint(keys)))
 
     def take_keys(self, transaction: Transaction, party: Party, awaited: set[bytes]) -> bool:
         keys = transaction.divided.keys

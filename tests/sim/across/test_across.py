@@ -4,10 +4,11 @@ from dataclasses import replace
 
 import pytest
 
+from resp_kv.routing.across.scheduler import Scheduler
 from tests.sim.across.scenario import LAYOUTS, across
 from tests.sim.history import OK
 from tests.sim.run import digest_of, run_many
-from tests.sim.search import passed, shows
+from tests.sim.search import calls, passed, shows
 
 
 @pytest.mark.parametrize("layout", [pytest.param(layout, marks=[pytest.mark.slow] * (layout != "dead"))
@@ -37,6 +38,12 @@ def test_a_distant_reader_outlasts_its_first_deadline_while_others_commit(search
 @pytest.mark.slow
 def test_a_distant_transaction_keeps_waiting_behind_one_that_waits_itself():
     assert not passed(across(21356)).failed
+
+
+@pytest.mark.slow
+def test_a_distant_transaction_keeps_waiting_behind_one_long_attempt(search):
+    search.reach(lambda seed: options if not (options := across(seed, "distant")).is_stormy else None,
+                 calls(Scheduler, "waits_at_a_distance", lambda *_: True), first=606)
 
 
 @pytest.mark.long

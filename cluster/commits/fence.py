@@ -88,13 +88,23 @@ class Fence:
         it, in whichever data centre, and leaves a rival's campaign or its own time to end."""
         now_ms, log = self.env.monotonic_ms, election.log
         turn_ms = election.length_ms(timers.DEPUTY)
-        due_ms = self.deputy_ms.setdefault(log.group, now_ms + turn_ms * self.rank_in(plan, election))
+        ranked_ms = now_ms + turn_ms * self.rank_in(plan, election)
+        due_ms = self.deputy_ms.setdefault(log.group, ranked_ms)
         if now_ms < due_ms or election.establish_until_ms:
             return
         self.deputy_ms[log.group] = now_ms + turn_ms + self.env.random.randrange(turn_ms)
-        has_rival = log.promised != log.accepted and self.env.steady_ms() < log.lease_ms
-        if not (has_rival or election.has_target() or self.follows_distant_leader(plan, election)):
+        rival_ms = log.lease_ms - self.env.steady_ms() if log.promised != log.accepted else 0
+        if rival_ms > 0:                   # it may have won, and then need no entry for itself
+            self.deputy_ms[log.group] = min(self.deputy_ms[log.group], ranked_ms + rival_ms)
+        elif not (self.expects_target(election) or self.follows_distant_leader(plan, election)):
             election.establish()
+
+    def expects_target(self, election: Any) -> bool:
+        """Return whether the member that gets this replica's commands is still expected to send an entry. It
+        is not if it has had this replica's vote, and has let its time pass without one."""
+        log = election.log
+        has_idled = log.promised != log.accepted and member_in(log.promised) == election.target
+        return bool(election.has_target() and not has_idled)
 
     def follows_distant_leader(self, plan: Any, election: Any) -> bool:
         """Return whether a responsive leader holds this replica's lease. At a distance, a new one takes

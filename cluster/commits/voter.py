@@ -48,6 +48,8 @@ class Voter:
             self.send(Vote.LEASED, lease_left_ms=forgotten_ms)
         elif not is_preferred and plan.is_read_here and self.election.is_active():
             self.send(Vote.LEASED, holder=self.roster.me + 1)
+            if self.leader.role is Role.LEADER and not self.leader.complete:
+                self.election.establish()          # plain writes may wait for that at the candidate
         elif (better := self.better_than_candidate(plan)) >= 0:
             self.send(Vote.LEASED, lease_left_ms=LOOK_AGAIN_MS, holder=better + 1)
         elif self.leader.role is Role.LEADER:

@@ -38,7 +38,7 @@ cdef int ask_again(Writes writes, Write request) except -1:
     charge_silence(writes.roster, request)
     writes.roster.asked_last(request.plan, &silent)
     silent = request.plan.everywhere & ~heard_by(tally) & (silent | ~tally.open)
-    request.ask_again_ms = request.lease_left_ms = tally.bound = 0
+    request.ask_again_ms = tally.bound = 0
     if is_plain(request):
         bound |= tally.acks
         if request.plan.mine >= 0 and bound >> request.plan.mine & 1 and is_missed_here(writes, request):

@@ -10,7 +10,7 @@ from cluster.bus.roster cimport has_local_log
 from cluster.leases.grants cimport ANYBODY
 from cluster.leases.leases cimport Round
 from cluster.requests.write cimport is_plain
-from libc.stdint cimport uint64_t
+from libc.stdint cimport UINT16_MAX, uint16_t, uint64_t
 
 from cluster.branches import reached
 from cluster.timing import timers
@@ -39,7 +39,7 @@ cdef class LeaseWaits:
         and may shorten the wait: it names an end, or no more is to come from a replica that is not silent.
 
         No wait ends while answers are still travelling, or the replicas would depose a distant leader."""
-        cdef uint32_t silent, wait_ms = request.lease_left_ms
+        cdef uint32_t silent, wait_ms = longest_hold_ms(request)
         self.leases.roster.asked_last(request.plan, &silent)
         cdef uint32_t awaited = request.tally.open & ~silent
         cdef uint32_t distance_ms = min(self.leases.roster.distance_of(request.plan, awaited),
@@ -77,7 +77,18 @@ cdef void hold_ack(Write request, int position, int named, uint32_t left_ms) noe
     if heeds_names(request, position):
         request.tally.bound |= 1 << position
         request.named[position] = named
-        request.lease_left_ms = max(request.lease_left_ms, left_ms)
+        request.named_ms[position] = <uint16_t>min(left_ms, <uint32_t>UINT16_MAX)
+
+
+cdef uint32_t longest_hold_ms(Write request) noexcept:
+    """Return when the last acknowledgement is free that is still held back. The lease of a holder that has
+    answered is no reason to wait."""
+    cdef uint32_t longest_ms = 0
+    cdef int i
+    for i in range(request.plan.count):
+        if request.tally.bound >> i & 1:
+            longest_ms = max(longest_ms, request.named_ms[i])
+    return longest_ms
 
 
 cdef inline bint heeds_names(Write request, int position) noexcept:

@@ -86,7 +86,7 @@ cdef class Write(StampedRequest):
     cdef uint32_t urgent                   # the replica that was chosen to answer first (spares.pyx), or 0
     cdef uint32_t beat                     # of the leases, when its replicas were asked
     cdef uint16_t[REPLICAS_MAX] named      # who has to hear of it, by the replicas that count only then
-    cdef uint32_t lease_left_ms            # for so long at most
+    cdef uint16_t[REPLICAS_MAX] named_ms   # for so long at most
     cdef uint64_t ask_again_ms             # when these replicas are asked again; 0: they are not
     cpdef int enter(self, WriteState state, Environment env) except -1
     cpdef int note_forwarded(self) noexcept

@@ -165,7 +165,7 @@ cdef class Writes(Course):
             return self.requests.begin_again(request)
         request.tally.begin()
         request.begin_attempt()
-        request.beat, request.ask_again_ms, request.lease_left_ms = self.leases.beat, 0, 0
+        request.beat, request.ask_again_ms = self.leases.beat, 0
         if not request.is_counted and request.plan.partition >= 0:
             self.count(request, 1)
         return self.send_to_rest(request)

@@ -126,6 +126,15 @@ def test_a_write_asks_a_leader_that_has_completed_no_entry_again_as_soon_as_that
     search.reach(SCENARIOS["mates"], marks("a replica shortens the wait of a write"), 281856286)
 
 
+def test_a_write_waits_no_longer_than_the_lease_of_a_leader_without_an_entry(search):
+    """It once waited for the read lease of a replica that had answered, and for a deputy's next turn."""
+    def meets_a_rival(fence, plan, election):
+        log = election.log
+        return log.promised != log.accepted and fence.env.steady_ms() < log.lease_ms
+
+    search.reach(SCENARIOS["mates"], calls(Fence, "call_election", meets_a_rival), 589651091)
+
+
 @pytest.mark.parametrize("level", ["QUORUM", "ALL", "ONE"])
 def test_a_superseded_set_yields_to_a_later_one_of_its_own_node(level):
     """The case of the seed 612879562."""

@@ -1,6 +1,7 @@
 """Slow commands of real nodes: a paused replica and a slow disk, in SLOWLOG, `doctor` and the console."""
 
 import json
+import re
 import time
 from functools import partial
 from itertools import product
@@ -58,7 +59,8 @@ def test_a_paused_replica_is_named_everywhere(tmp_path, browser):
         cluster.freeze(2)
         page = browser.new_page()
         page.goto(f"http://127.0.0.1:{port}/")
-        row = page.locator("#slow tr", has_text=f"replica {paused}").first.inner_text()
+        rows = page.locator("#slow tr", has_text=f"replica {paused}")      # others may wait for it, too
+        row = rows.filter(has_text=re.compile("ALL")).first.inner_text()
         assert all(text in row for text in (r"<b>k</b>\x1b[2J", r"\xff", "ALL", second))
         page.get_by_text(f"Not shown for {paused}").wait_for()
         page.close()

@@ -1,10 +1,11 @@
 """CPU for small values in all three set-ups, beside Redis 8.8 and perhaps another built tree.
 
-    python -m benchmarks.cluster.small [--only families|defaults] [--baseline FOLDER]
+    python -m benchmarks.cluster.small [--only families|defaults|fields] [--baseline FOLDER]
 
 `families` are the rows of that name which a spread database can run. `defaults` are the default tests of
 redis-benchmark with `-r 100000`, which is what a newcomer runs first. They keep their order and their data,
-so pops find what the pushes have left. The stores and the method are those of the real sizes.
+so pops find what the pushes have left. `fields` change one short field of a hash. The stores and the method
+are those of the real sizes.
 """
 
 import argparse
@@ -18,7 +19,8 @@ from benchmarks.families import rows as families
 from benchmarks.families.generator import Generator, Result
 from benchmarks.families.sizes.measure import prepare, run_rounds
 from benchmarks.families.sizes.report import HEADING, Measured, mean_ratio, table_lines
-from benchmarks.families.sizes.rows import SizedRow
+from benchmarks.families.sizes.rows import Keys, SizedRow
+from benchmarks.families.sizes.rows import row as sized_row
 from benchmarks.families.sizes.stores import (
     BASELINE,
     INSTALLED_REDIS,
@@ -41,6 +43,14 @@ DEFAULTS = [SizedRow(words.removeprefix("-t "), words, pipeline=1, size_command=
 REQUESTS_A_SECOND = 20_000             # of --seconds, since redis-benchmark counts requests
 
 
+def short_fields(size: int) -> Keys:
+    return Keys(300, f"HSET h:<key> {families.repeated('field:# <text:10>', size)}", 10, "HLEN h:<key>", size)
+
+
+FIELDS = [sized_row("HEXPIRE among 20", "HEXPIRE h:<key> 3600 FIELDS 1 field:<20>", short_fields(20)),
+          sized_row("HSET among 100", "HSET h:<key> field:<100> <text:10>", short_fields(100))]
+
+
 class RedisBenchmark(Generator):
     def load(self, row: families.Row, port: int, seconds: float, turn: int, turns: int) -> Result:
         """It ends at the first error reply, which raises CalledProcessError."""
@@ -52,7 +62,7 @@ class RedisBenchmark(Generator):
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="benchmarks.cluster.small", description=__doc__.split("\n")[0])
-    parser.add_argument("--only", choices=("families", "defaults"))
+    parser.add_argument("--only", choices=("families", "defaults", "fields"))
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=0.3, help="of each turn")
     parser.add_argument("--port", type=int, default=7401, help="the first of 11, or of 18 with --baseline")
@@ -64,10 +74,11 @@ def main() -> None:
         parser.error("the least values are --rounds 1 and --seconds 0.01")
     with (tempfile.TemporaryDirectory(prefix="bench-") as folder,
           started(Programs(str(INSTALLED_REDIS), options.baseline), options.port) as stores):
-        if options.only != "families":
+        if options.only in (None, "defaults"):
             measure(DEFAULTS, stores, RedisBenchmark(Path(folder)), options, keeps_data=True)
-        if options.only != "defaults":
-            measure(FAMILIES, stores, Generator(Path(folder)), options, keeps_data=False)
+        for name, rows in (("families", FAMILIES), ("fields", FIELDS)):
+            if options.only in (None, name):
+                measure(rows, stores, Generator(Path(folder)), options, keeps_data=False)
 
 
 def measure(rows: list[SizedRow], stores: Stores, generator: Generator, options: argparse.Namespace, *,

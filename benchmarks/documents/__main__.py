@@ -18,6 +18,7 @@ from benchmarks.documents.rows import PLAIN, READING_QUERIES, ROWS
 from benchmarks.families.generator import Generator
 from benchmarks.server.revisions import served_from
 from benchmarks.server.servers import Server, free_port, resp_kv
+from benchmarks.summary.__main__ import INSTALLED_KVROCKS
 from benchmarks.transfer.peers import kvrocks_command
 
 MEAN_MAX, ROW_MAX, QUERIES_MAX = 1, 2, 0.2
@@ -26,7 +27,8 @@ STARTS = 15
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--kvrocks", default=shutil.which("kvrocks"), help="the program")
+    parser.add_argument("--kvrocks", default=shutil.which("kvrocks") or shutil.which(INSTALLED_KVROCKS),
+                        help="the program")
     parser.add_argument("--only", default="", help="a regular expression for the names of rows")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=0.5, help="of each turn")

@@ -104,16 +104,3 @@ def test_a_local_cluster_divides_a_limit_again_when_it_grows(tmp_path):
         assert 700 * MIB < half < 1024 * MIB
         cluster.run("--nodes", "3")
         eventually(lambda: client.info("memory")["memory_limit"] // MIB == half * 2 // 3 // MIB)
-
-
-def test_the_memtables_borrow_only_what_the_collections_leave_idle(make_node):
-    client = make_node("--maxmemory", "256mb").client()
-    assert int(client.config_get("memtable-bytes")["memtable-bytes"]) < 2 * 25 * MIB
-    write(client, 28)
-    assert client.info("engine")["memtable_bytes"] > 25 * MIB
-    for first in range(0, 15_000, 1000):
-        client.sadd("members", *[b"%01000d" % number for number in range(first, first + 1000)])
-    assert len(client.smembers("members")) == 15_000
-    client.save()
-    write(client, 28)
-    eventually(lambda: client.info("engine")["memtable_bytes"] < 25 * MIB)

@@ -8,9 +8,6 @@ budgets that are `auto` until there is room again. Explicit budgets are never to
 A value of megabytes is copied several times within one turn, which is too quick to react to. So while such
 values are in use, the same budgets leave room for the copies, and only one compaction runs.
 
-The memtables borrow what the cache of collections leaves idle, since larger ones write the same data fewer
-times. The sum of the budgets stays the same.
-
 Budgets shrink in steps, so that neither the loop nor writers wait for gigabytes to be freed.
 
 With or without a limit, the memory of a burst of clients returns to the system when the burst is over.
@@ -66,7 +63,6 @@ RECOVERY_S = 2.0                           # below the low water mark, for each 
 TRIM_REST = 4                              # times as long as returning free memory took
 COPIES, LARGE_VALUES_S = 6, 30.0           # of the largest value that was seen for so long
 LIMIT_PER_SHARED_VALUE = 64                # a larger value is not compacted by two threads at a time
-LENT_SHARE = 0.75                          # of the collections' budget, while they use no more than the rest
 UNBOUNDED = 1 << 60
 # Buffers that have no directive, in bytes.
 BUFFERS = ((limit_backlog, Cap(16 * MIB, 128, MIB)), (limit_window, Cap(32 * MIB, 256, MIB)),
@@ -140,16 +136,8 @@ class Governor:
         automatic = self.config.sizing.automatic
         if name not in automatic:
             return count
-        if name == MEMTABLE:
-            count = min(count + self.lent_bytes(), BUDGETS[MEMTABLE].default)
         copies_share = COPIES * self.largest_value_bytes / sum(automatic.get(one, 0) for one in BUDGETS)
         return max(MIB, int(count * max(SCALE_MIN, min(self.scale, 1 - copies_share))))
-
-    def lent_bytes(self) -> int:
-        """Return what the memtables may take of the collections' budget."""
-        budget_bytes = self.config.sizing.automatic.get(COLLECTION_CACHE, 0)
-        is_idle = sum(cache.bytes for cache in self.page_caches) <= (1 - LENT_SHARE) * budget_bytes
-        return int(LENT_SHARE * budget_bytes) if is_idle and not self.largest_value_bytes else 0
 
     def note_largest_value(self) -> None:
         """It counts in whole megabytes, and only under a limit."""

@@ -1,4 +1,4 @@
-"""`make test-release`: all tests that are marked `long`, and then sweeps of new seeds.
+"""`make test-release`: all tests that are marked `long`, and sweeps of new seeds.
 
 A run may be interrupted at any time. The same command goes on with what has not passed, as long as the code
 is the same. After a change to the code it begins anew, with other seeds.
@@ -8,6 +8,7 @@ import argparse
 import hashlib
 import os
 import random
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -20,7 +21,10 @@ from tests.release.table import table_of
 ROOT = Path(__file__).parents[2]
 # The long tests mostly wait for real processes, and the sweeps compute. Side by side, the sweeps would starve
 # the nodes, so they come afterwards.
-STAGES = {"long tests": ("--level", "release", "tests"), "sweeps": ("tests/release/sweeps.py",)}
+STAGES = {"long tests": ("--level", "release", "tests", "--ignore", "tests/sim"),
+          "sweeps": ("tests/release/sweeps.py",)}
+# The simulator has a clock of its own, so it can do with the CPU time that those stages leave idle.
+SIMULATIONS = ("--level", "release", "tests/release/sweeps.py", "tests/sim", "--timeout", "14400")
 COMPLETED = (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED, pytest.ExitCode.NO_TESTS_COLLECTED)
 SEED_MIN = 100_000_000                     # above those that tests name
 
@@ -58,26 +62,46 @@ def run(journal, code, options):
     found = journal.settings()
     if found is None or options.anew or not (options.keep or wanted.items() <= found.items()):
         journal.begin(wanted | {"first_seed": random.randrange(SEED_MIN, 10 * SEED_MIN)})
-    log = journal.folder / "pytest.log"
-    for name, arguments in STAGES.items():
-        print(f"running the {name}; pytest prints into {log}", file=sys.stderr, flush=True)
-        if run_stage(journal, arguments, options.workers, log) not in COMPLETED:
-            print(f"the {name} did not end: see {log}. The same command goes on from here", file=sys.stderr)
-            return False
-    return True
+    simulations = start_stage(journal, "simulations", SIMULATIONS, options.workers, lower_priority)
+    if all(has_ended(journal, name, start_stage(journal, name, arguments, options.workers))
+           for name, arguments in STAGES.items()):
+        return has_ended(journal, "simulations", simulations)
+    simulations.send_signal(signal.SIGINT)
+    simulations.wait()
+    return False
 
 
-def run_stage(journal, arguments, workers, log):
+def lower_priority():
+    try:
+        os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+    except OSError:
+        os.nice(19)
+
+
+def log_of(journal, stage):
+    return journal.folder / f"{stage.replace(' ', '-')}.log"
+
+
+def start_stage(journal, stage, arguments, workers, prepare=None):
+    """Return the process of a pytest with these arguments. That process calls `prepare()` first."""
+    print(f"running the {stage}; pytest prints into {log_of(journal, stage)}", file=sys.stderr, flush=True)
     command = [sys.executable, "-m", "pytest", "-vv", "-p", "tests.release.journal", "-n", str(workers),
                "--dist", "loadgroup", "--no-loadscope-reorder", "--max-worker-restart", "0", *arguments]
-    with log.open("a") as output:
-        process = subprocess.Popen(command, cwd=ROOT, stdout=output, stderr=output,
-                                   env=os.environ | {FOLDER_VARIABLE: str(journal.folder)})
+    with log_of(journal, stage).open("a") as output:
+        return subprocess.Popen(command, cwd=ROOT, stdout=output, stderr=output, preexec_fn=prepare,
+                                env=os.environ | {FOLDER_VARIABLE: str(journal.folder)})
+
+
+def has_ended(journal, stage, process):
+    """Wait for the pytest of a stage, and return whether it has come to the end of its tests."""
     try:
-        return process.wait()
+        if process.wait() in COMPLETED:
+            return True
     except KeyboardInterrupt:              # pytest has got it too, and stops its servers
         process.wait()
-        return pytest.ExitCode.INTERRUPTED
+    print(f"the {stage} did not end: see {log_of(journal, stage)}. The same command goes on from here",
+          file=sys.stderr)
+    return False
 
 
 def code_under_test():

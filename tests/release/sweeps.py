@@ -27,6 +27,8 @@ def run(*words, **variables):
     assert done.returncode == 0, command
 
 
+@pytest.mark.long                          # which puts it among the SIMULATIONS of run.py
+@pytest.mark.timeout(14400)
 @pytest.mark.parametrize(("scenario", "first", "count"), simulator_runs(FIRST, SETTINGS["seeds"]))
 def test_simulator(scenario, first, count):
     chosen = ("--scenario", scenario) if scenario else ()

@@ -28,6 +28,11 @@ def test_fails(): assert os.path.exists("mended"), "it is broken"
 def test_crashes(): os.path.exists("mended") or os._exit(1)
 def test_last(): pass
 '''
+IDLE_SUITE = '''
+import os
+
+def test_priority(): assert os.sched_getscheduler(0) == os.SCHED_IDLE or os.nice(0) == 19
+'''
 
 
 @pytest.mark.slow
@@ -39,20 +44,23 @@ def test_a_run_is_resumed_until_the_code_changes(tmp_path, monkeypatch, capsys):
         return status, capsys.readouterr().out.splitlines(), (tmp_path / "runs").read_text().split()
 
     (tmp_path / "test_some.py").write_text(SUITE)
+    (tmp_path / "test_idle.py").write_text(IDLE_SUITE)
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2]))
     monkeypatch.setattr(run, "ROOT", tmp_path)
     monkeypatch.setattr(run, "STAGES", {"tests": ("test_some.py",)})
+    monkeypatch.setattr(run, "SIMULATIONS", ("test_idle.py",))
     monkeypatch.setattr(run, "code_under_test", lambda: "first")
     monkeypatch.setattr(sys, "argv", ["release", "--workers", "1"])
 
     status, lines, _ = release()
-    assert status == 1 and lines[1].split()[:-1] == ["test_some.py", "1", "2", "1", "1", "1"]
+    assert status == 1 and ["test_some.py", "1", "2", "1", "1", "1"] in [line.split()[:-1] for line in lines]
     assert "failed: test_some.py::test_fails: AssertionError: it is broken" in lines
     assert "skipped 1: no browser" in lines
 
     (tmp_path / "mended").touch()
     status, lines, ran = release()
-    assert status == 0 and lines[1].split()[:-1] == ["test_some.py", "4", ".", "1", "1", "."]
+    assert status == 0 and lines[1].split()[:-1] == ["test_idle.py", "1", ".", ".", ".", "."]
+    assert lines[2].split()[:-1] == ["test_some.py", "4", ".", "1", "1", "."]
     assert ran == ["test_skips", "test_fails", "test_crashes", "test_last"]
 
     monkeypatch.setattr(run, "code_under_test", lambda: "second")

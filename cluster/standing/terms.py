@@ -14,6 +14,7 @@ from cluster.standing.holdings import Holdings
 
 WATCH_MS = 50
 TOO_FEW = refusal("NOQUORUM too few replicas gave the keys of this database")
+BEING_REFILLED = refusal("LOADING the node that would list the keys has lost its data and is being refilled")
 
 
 class Confirmation:
@@ -50,7 +51,10 @@ class CompleteTerms:
         self.terms: dict[int, int] = {}        # by log: the last term that began with all its keys
 
     def work_for(self, log: Any, term: int, execution: Any) -> Iterator[tuple[int, Confirmation]] | None:
-        """Return what an Execution has to wait for before it scans (`Opening.work`), or None."""
+        """Return what an Execution has to wait for before it scans (`Opening.work`), or None. Raises
+        StoreError during a refill, which may take too long for a command that holds locks."""
+        if self.completeness.coordinator.replica.is_refilling(log.partition):
+            raise StoreError(BEING_REFILLED)
         if self.terms.get(log.group) == term or self.completeness_of(log).is_evident(1 << log.partition):
             return None
         return self.confirm(log, term, execution)

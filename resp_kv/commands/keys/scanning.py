@@ -9,11 +9,12 @@ pages, so other clients are served meanwhile. KEYS walks over a snapshot, so it 
 import random
 from functools import partial
 
-from cluster.errors import NeedsDisk
+from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.databases import is_whole
 from cluster.placement.keys import SLOTS
 from cluster.quorum.levels import BadLevel
 from cluster.quorum.outcome import refused_at_once
+from cluster.standing.terms import BEING_REFILLED
 from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.scan_words import ScanOptions, matching, scan_cursor
 from resp_kv.commands.table import arg, command
@@ -59,8 +60,14 @@ def check_share_level(client):
 
 
 def check_scan(client):
-    """Raise CommandError unless this node may list or count the client's database now."""
-    check_complete(client)
+    """Raise CommandError unless this node may list or count the client's database now. In a whole database
+    a refill is a fault, which undoes the transaction or script, since Redis never fails a scan."""
+    try:
+        check_complete(client)
+    except CommandError:
+        if is_whole(client.keyspace.database):
+            raise StoreError(BEING_REFILLED) from None
+        raise
     check_share_level(client)
 
 

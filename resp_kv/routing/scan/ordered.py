@@ -3,12 +3,13 @@
 They run at the leader like any other read, since a follower may show an entry that is not complete, and a
 node that is cut off shows old keys. But the leader runs a command without a pause. So it declines KEYS and
 DBSIZE of a database with many keys, and a replica that has all acknowledged writes then answers them from a
-snapshot (all_nodes.py).
+snapshot (all_nodes.py). Such a replica also answers for a leader that is being refilled.
 """
 
 from collections.abc import Callable
 from typing import Any
 
+from cluster.standing.terms import BEING_REFILLED
 from resp_kv.commands.keys.scanning import PAGE_KEYS
 from resp_kv.commands.scan_words import ScanOptions
 from resp_kv.errors import CommandError
@@ -33,7 +34,8 @@ def asks_for_many(job: Any) -> bool:
 def scan_at_leader(router: Any, job: Any, then: Callable[[bytes | None, Any], None]) -> None:
     """Call `then` with the encoded reply or an error."""
     def answered(reply: bytes | None, error: Any) -> None:
-        if reply in DECLINED and job.row.name != "randomkey" and not pipeline.closed:
+        is_declined = error == BEING_REFILLED or (reply in DECLINED and job.row.name != "randomkey")
+        if is_declined and not pipeline.closed:
             router.scans.start_whole(job.home, job.row, job.args, then)
         else:
             then(reply, error)

@@ -11,6 +11,7 @@ from cluster.repair.hints import Replay
 from cluster.repair.round import Round
 from cluster.standing.completeness import CatchUp
 from cluster.standing.format import Kind
+from cluster.standing.standings import Standings
 from resp_kv.routing.execute import job
 from resp_kv.routing.scan.all_nodes import WholeScan
 from resp_kv.routing.scan.local import ReplicaScans
@@ -414,3 +415,29 @@ def test_what_a_refill_has_copied_is_not_fetched_again(nodes, db, has_dropped, m
     nodes.wait_until(lambda: confirmed)
     assert confirmed == [True] and (starts[0] < written_hlc) == has_dropped
     check_scans(nodes, db, 0, keys=[key.encode() for key in OLD])
+
+
+@pytest.fixture
+def led_by_an_empty_node(nodes, monkeypatch):
+    """Node 0 has lost its disk. It leads the whole database, as it does until the others rank it last."""
+    fill(nodes, 1)
+    monkeypatch.setattr(Standings, "publish", lambda standings: None)
+    nodes.restart(0, wipe=True)
+    nodes.wait_ms(2500)
+    write(nodes, 1, 1, "INCR n", "DEL n")
+    assert nodes[0].whole.replica.refilling_count and nodes[0].coordinator.stats()["commit_logs_led"]
+    return nodes
+
+
+def test_other_replicas_list_the_keys_for_a_leader_that_is_refilled(led_by_an_empty_node):
+    check_scans(led_by_an_empty_node, 1, 0, 1, 2, keys=[key.encode() for key in OLD])
+
+
+@pytest.mark.parametrize("scan", ["KEYS *", "DBSIZE", "SCAN 0", "RANDOMKEY"])
+def test_a_transaction_that_such_a_leader_cannot_list_for_does_nothing(led_by_an_empty_node, scan):
+    nodes = led_by_an_empty_node
+    script = ("EVAL", "redis.call('INCR', 'n'); return redis.pcall(unpack(ARGV))", 0, *scan.split())
+    for commands in ("MULTI", "INCR n", scan, "EXEC"), (script,):
+        error = str(nodes.ask(1, "SELECT 1", *commands))
+        assert error.startswith("LOADING ") and error.endswith("nothing was done")
+        assert nodes.ask(1, "SELECT 1", "GET n") is None

@@ -7,7 +7,6 @@ is timed. The goal for queries is set against release 0.4.0.
 
 import argparse
 import re
-import shutil
 import statistics
 import tempfile
 from contextlib import ExitStack
@@ -18,8 +17,7 @@ from benchmarks.documents.rows import PLAIN, READING_QUERIES, ROWS
 from benchmarks.families.generator import Generator
 from benchmarks.server.revisions import served_from
 from benchmarks.server.servers import Server, free_port, resp_kv
-from benchmarks.summary.__main__ import INSTALLED_KVROCKS
-from benchmarks.transfer.peers import kvrocks_command
+from benchmarks.transfer.peers import find_kvrocks, kvrocks_command
 
 MEAN_MAX, ROW_MAX, QUERIES_MAX = 1, 2, 0.2
 STARTS = 15
@@ -27,7 +25,7 @@ STARTS = 15
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--kvrocks", default=shutil.which("kvrocks") or shutil.which(INSTALLED_KVROCKS),
+    parser.add_argument("--kvrocks", default=find_kvrocks(),
                         help="the program")
     parser.add_argument("--only", default="", help="a regular expression for the names of rows")
     parser.add_argument("--rounds", type=int, default=5)

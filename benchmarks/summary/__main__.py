@@ -8,16 +8,13 @@ Progress goes to standard error, and the Markdown tables to standard output. mea
 
 import argparse
 import re
-import shutil
 import sys
-from pathlib import Path
 
 from benchmarks.cluster.load import has_bullmq
 from benchmarks.summary.measure import Settings, measure
 from benchmarks.summary.rows import BULLMQ, ROWS
 from benchmarks.summary.tables import tables
-
-INSTALLED_KVROCKS = Path(__file__).parents[2] / "build/servers/kvrocks/bin/kvrocks"
+from benchmarks.transfer.peers import find_kvrocks
 
 
 def main() -> None:
@@ -27,7 +24,7 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=0.5, help="of one store's turn")
     parser.add_argument("--port", type=int, default=7600, help="the first of twelve")
     parser.add_argument("--kvrocks", metavar="PATH", help="the program; without one Kvrocks is left out",
-                        default=shutil.which("kvrocks") or shutil.which(INSTALLED_KVROCKS))
+                        default=find_kvrocks())
     options = parser.parse_args()
     rows = [row for row in ROWS if re.search(options.only, row.name)]
     if BULLMQ in rows and not has_bullmq():

@@ -21,7 +21,6 @@ from redis import RedisError
 
 from benchmarks.levels.settings import report_progress
 from benchmarks.server.revisions import REPOSITORY
-from benchmarks.summary.__main__ import INSTALLED_KVROCKS
 from benchmarks.sustained.generator import KEYS_MIN, VALUE_BYTES, Generator, Load
 from benchmarks.sustained.measure import Run, measure
 from benchmarks.sustained.plot import plot
@@ -35,6 +34,7 @@ from benchmarks.sustained.setups import (
     node_directives,
     started,
 )
+from benchmarks.transfer.peers import find_kvrocks
 
 DEFAULT_PLOT = REPOSITORY / "build" / "sustained.svg"
 DEFAULT_FOLDER = Path("/var/tmp")      # unlike /tmp, it outlasts a restart, so it is on a disk
@@ -95,7 +95,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--tree", type=Path, default=REPOSITORY, metavar="FOLDER",
                         help="another built clone of resp-kv to measure in place of this one")
     parser.add_argument("--kvrocks", metavar="PATH", help="the program; without one Kvrocks is left out",
-                        default=shutil.which("kvrocks") or shutil.which(INSTALLED_KVROCKS))
+                        default=find_kvrocks())
     parser.add_argument("--port", type=int, default=7700, help="the first of three")
     parser.add_argument("--plot", type=Path, default=DEFAULT_PLOT, metavar="FILE",
                         help="the SVG of latency over time; by default build/sustained.svg")

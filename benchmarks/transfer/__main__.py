@@ -29,7 +29,13 @@ from benchmarks.scale.filling import keys_in
 from benchmarks.scale.nodes import Nodes
 from benchmarks.transfer import ours
 from benchmarks.transfer.measuring import Measured
-from benchmarks.transfer.peers import REDIS_BYTES_PER_PAIR, Peer, kvrocks_command, redis_command
+from benchmarks.transfer.peers import (
+    REDIS_BYTES_PER_PAIR,
+    Peer,
+    find_kvrocks,
+    kvrocks_command,
+    redis_command,
+)
 
 SERVERS = Path(__file__).parents[2] / "build" / "servers"
 REDIS, KVROCKS = "Redis", "Kvrocks"
@@ -46,7 +52,7 @@ def parser() -> argparse.ArgumentParser:
     made.add_argument("--fresh", action="store_true", help="write the keys just before the disk is lost")
     made.add_argument("--alone", action="store_true", help="leave Redis and Kvrocks out")
     made.add_argument("--redis", default=str(SERVERS / "redis-8.8/bin/redis-server"))
-    made.add_argument("--kvrocks", default=str(SERVERS / "kvrocks/bin/kvrocks"))
+    made.add_argument("--kvrocks", default=find_kvrocks() or "kvrocks")
     return made
 
 

@@ -5,9 +5,11 @@ seconds for more replicas, and the replica stores the snapshot before it loads i
 and straight into memory. Kvrocks keeps no old log, so that it copies its files instead of replaying it.
 """
 
+import shutil
 import sys
 from collections.abc import Callable
 from contextlib import ExitStack
+from pathlib import Path
 from typing import Any
 
 from benchmarks.scale.filling import NAME, PAIR_BYTES
@@ -17,6 +19,7 @@ from benchmarks.transfer.writing import write_keys
 
 REDIS_BYTES_PER_PAIR = 2 * 1.3 * PAIR_BYTES        # in the primary and in the replica
 REDIS_DELAY_S = 5                                  # its default
+INSTALLED_KVROCKS = Path(__file__).parents[2] / "build/servers/kvrocks/bin/kvrocks"
 
 Command = Callable[[int, str], list[str]]
 
@@ -25,6 +28,11 @@ def redis_command(program: str, *options: str) -> Command:
     return lambda port, directory: [
         program, "--bind", "127.0.0.1", "--port", str(port), "--dir", directory, "--save", "",
         "--client-output-buffer-limit", "replica 0 0 0", *options]
+
+
+def find_kvrocks() -> str | None:
+    """Return the program on the PATH, or the one that the README of the benchmarks installs."""
+    return shutil.which("kvrocks") or shutil.which(INSTALLED_KVROCKS)
 
 
 def kvrocks_command(program: str, *options: str) -> Command:

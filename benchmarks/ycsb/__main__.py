@@ -19,9 +19,9 @@ from pathlib import Path
 
 from benchmarks.cluster.stores import NODES
 from benchmarks.server.revisions import REPOSITORY, tree
-from benchmarks.summary.__main__ import INSTALLED_KVROCKS
 from benchmarks.sustained.__main__ import DEFAULT_FOLDER
 from benchmarks.sustained.setups import KVROCKS, Settings
+from benchmarks.transfer.peers import find_kvrocks
 from benchmarks.ycsb.generator import Generator
 from benchmarks.ycsb.loads import VARIANTS, WORKLOADS, Load, Size
 from benchmarks.ycsb.measure import Run, measure
@@ -87,7 +87,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--baseline", default=BASELINE_COMMIT, metavar="FOLDER",
                         help=f"a built clone, or a revision to build; by default that of {BASELINE_VERSION}")
     parser.add_argument("--kvrocks", metavar="PATH", help="the program; without one Kvrocks is left out",
-                        default=shutil.which("kvrocks") or shutil.which(INSTALLED_KVROCKS))
+                        default=find_kvrocks())
     parser.add_argument("--dir", type=Path, default=DEFAULT_FOLDER, metavar="FOLDER",
                         help="where the servers keep their data meanwhile; by default %(default)s")
     parser.add_argument("--port", type=int, default=7720, help="the first of three for each store")

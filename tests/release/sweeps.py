@@ -14,6 +14,7 @@ from tests.release.plan import simulator_runs
 
 SETTINGS = Journal(os.environ[FOLDER_VARIABLE]).settings()
 FIRST, MINUTES = SETTINGS["first_seed"], SETTINGS["minutes"]
+REPLAY = "  replay: "                      # before the command that the simulator prints for a failed seed
 
 pytestmark = pytest.mark.timeout(3600 + 120 * MINUTES)
 
@@ -24,7 +25,8 @@ def run(*words, **variables):
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     print(done.stdout)
     command = " ".join([*map("=".join, variables.items()), "python -m", *map(str, words)])
-    assert done.returncode == 0, command
+    replays = [line.partition(REPLAY)[2] for line in done.stdout.splitlines() if REPLAY in line]
+    assert done.returncode == 0, "; ".join(replays) or command
 
 
 @pytest.mark.long                          # which puts it among the SIMULATIONS of run.py

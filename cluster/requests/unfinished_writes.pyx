@@ -1,14 +1,13 @@
-"""A read across data centres shows a plain write that only a minority has once that write has ended.
+"""A read of a majority shows a plain write that only a minority has once that write has ended.
 
-Each centre coordinates the writes of its own clients, so the other replicas may turn such a write down. It
-then gets a new stamp (overtaking.pyx), and a client that was shown it would see it take effect twice. Only
-the node that has stamped it knows. The read therefore sends that node a probe (remote.pyx) with the stamp,
-which is answered when no such write is open there. Until then the read repairs no replica, because the next
-read would take those copies for a majority.
+A key has a coordinator in each data centre, and several in one centre while a link is cut. So the other
+replicas may turn such a write down. It then gets a new stamp (overtaking.pyx), and a client that was shown it
+would see it take effect twice. Only the node that has stamped it knows. The read therefore sends that node a
+probe (remote.pyx) with the stamp, which is answered when no such write is open there. Until then the read
+repairs no replica, because the next read would take those copies for a majority.
 
 If that node is lost or takes too long, the read shows the write all the same, well within the default
-time-out. Release 0.4.0 answers any probe at once. Within one centre no read waits, since all writes of a key
-pass through one coordinator there.
+time-out. Release 0.4.0 answers any probe at once.
 """
 
 from cluster.bus.results cimport OPEN
@@ -51,7 +50,7 @@ cdef bint waits_for_writer(Reads reads, Read request) except -1:
     if not is_for_client(request) or not may_be_unfinished(reads, request):
         return False
     cdef int writer = member_of(roster, request.actor)
-    if writer < 0:
+    if writer < 0 or is_majority_with_writer(request, writer):
         return False
     wait = WriterWait(reads, request.id)
     if writer == roster.me:
@@ -71,10 +70,10 @@ cdef bint waits_for_writer(Reads reads, Read request) except -1:
 
 
 cdef bint is_for_client(Read request) except -1:
-    """Return whether a read promises a client what a majority across centres has. A command that also writes
+    """Return whether a read promises a client what a majority of all replicas has. A command that also writes
     is left out, since the write may wait for its key, and the log notes what it has seen."""
     cdef Plan plan = request.plan
-    if plan.near == plan.everywhere or has_local_log(plan, request.level):
+    if has_local_log(plan, request.level):
         return False
     if request.flags & SOLE or isinstance(request.sink, WritersOwnSink):
         return False
@@ -91,8 +90,17 @@ cdef bint may_be_unfinished(Reads reads, Read request) except -1:
     return 2 * (bits(request.equal) + has_arrived_here(reads, request)) <= request.plan.readable
 
 
+cdef bint is_majority_with_writer(Read request, int writer) except -1:
+    """Return whether the replicas that have a write are a majority if its node is counted, within one centre.
+    A replica sends only what was the newest there. So a read does not wait for one that has just frozen."""
+    cdef Plan plan = request.plan
+    cdef int position = plan.position(writer)
+    return plan.near == plan.everywhere and 0 <= position < plan.readable and (
+        2 * bits(request.equal | 1 << position) > plan.readable)
+
+
 cdef bint has_arrived_here(Reads reads, Read request) except -1:
-    """Return whether this node's replica has got the version while the far answers were on their way."""
+    """Return whether this node's replica has got the version while the other answers were on their way."""
     cdef Row row
     if request.plan.mine < 0 or not request.stale >> request.plan.mine & 1:
         return False

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from cluster.timing import timers
 from cluster.versions.state import State, from_record
 from tests.sim.checkers import Violation
 from tests.sim.history import OK, Key, Operation
@@ -47,16 +48,18 @@ def around_another_set(world):
     shown_twice(world, write)
 
 
-def superseded_without_a_lease(world):
+def superseded_without_a_lease(world, reader=0):
     """The later SET is another node's, so it looks like an earlier one from a clock that is ahead."""
     world.hold(lambda source, target, kind: source == 0 and kind == "W")
     write = world.begin("SET", 0)
     world.wait_until(lambda: world.held)
-    assert world.ask("GET", 0).shown == write.value
+    read = world.begin("GET", reader)
+    world.wait_ms(20)
     world.hold()
     world.ask("SET", 3)
     world.release()
-    world.finish(write)
+    assert world.finish(write).stamps.restamps
+    assert world.finish(read).shown == write.value
 
 
 @pytest.mark.parametrize("script, excuse", [(around_a_command, MISSED), (around_another_set, UNANSWERED)])
@@ -66,9 +69,16 @@ def test_a_counterexample_uses_the_exception(script, excuse):
 
 
 @pytest.mark.slow
-@pytest.mark.xfail(raises=Violation, strict=True, reason="a superseded SET is written anew after a GET")
-def test_a_set_that_is_superseded_after_a_read_keeps_its_stamp():
-    ScriptedWorld(superseded_without_a_lease).run()
+@pytest.mark.parametrize("reader", [0, 3])
+def test_a_set_that_only_its_coordinator_has_is_shown_after_its_last_stamp(reader):
+    ScriptedWorld(lambda world: superseded_without_a_lease(world, reader)).run()
+
+
+@pytest.mark.slow
+def test_a_read_that_does_not_wait_for_that_sees_it_take_effect_again(monkeypatch):
+    monkeypatch.setattr(timers, "UNFINISHED_WRITE", timers.Timer(0, 0))
+    with pytest.raises(Violation, match="had only superseded it"):
+        ScriptedWorld(superseded_without_a_lease).run()
 
 
 @pytest.mark.slow

@@ -1,6 +1,6 @@
-"""A read across data centres waits for the end of a write that only a minority has.
+"""A read of a majority waits for the end of a write that only a minority has.
 
-Node 2 is far from the two other replicas. Node 3 is near it, and has no copy.
+In `run`, node 2 is far from the two other replicas. Node 3 is near it, and has no copy.
 """
 
 import pytest
@@ -107,6 +107,22 @@ def test_a_read_that_fallbacks_have_answered_does_not_begin_to_wait_at_its_time_
             machine.start()
 
     ScriptedWorld(script, nodes=5, dcs=tuple("aabaa"), distance_ms=ROUND_TRIP_MS / 2, sloppy=True).run()
+
+
+def test_within_one_centre_a_read_does_not_wait_for_a_silent_replica_whose_write_has_left_it():
+    def script(world):
+        world.hold(lambda source, target, kind: source == 0 and kind == "W")
+        write = world.begin("SET", 0)
+        world.wait_until(lambda: len(world.held) == 2)
+        del world.held[1]
+        world.release()
+        world.hold(lambda source, target, kind: 0 in (source, target))
+        world.wait_ms(10)
+        read = world.begin("GET", 1)
+        world.wait_ms(timers.UNFINISHED_WRITE.near_ms // 2)
+        assert read.shown == write.value
+
+    ScriptedWorld(script).run()
 
 
 def test_a_set_keeps_its_stamp_once_the_lease_holder_of_another_centre_has_taken_it():

@@ -31,9 +31,9 @@ class Counts(NamedTuple):
 
 
 class History:
-    def __init__(self, store, row):
+    def __init__(self, store, row, unit=None):
         self.store, self.row, self.done = store, row, 0
-        self.unit = min(UNIT, UNIT_WEIGHT // row.weight)
+        self.unit = unit or min(UNIT, UNIT_WEIGHT // row.weight)
         self.client = store.connect()
         if filling := row.filling():
             self.send(filling)
@@ -75,9 +75,9 @@ class History:
         return sum(engine.written_position for engine in self.store.engines)
 
 
-def misses(store, row, has_node_down):
+def misses(store, row, has_node_down, unit=None):
     """Return {name of a count: (young, old)} of those that have grown too much."""
-    history = History(store, row)
+    history = History(store, row, unit)
     young, old = history.counts_after(1), history.counts_after(OLD_UNITS)
     operations, nodes = (OLD_UNITS - 1) * history.unit, len(store.engines)
     held_bytes = has_node_down * row.held_bytes * operations

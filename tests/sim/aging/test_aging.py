@@ -5,6 +5,7 @@ import gc
 import pytest
 
 from benchmarks.aging.rows import ROWS, SETUPS, Row, can_run
+from cluster.paging import inventory
 from resp_kv.node import equivalent_dots
 from resp_kv.shell.counting import sparse_ranges
 from resp_kv.shell.storage import field_purger, store
@@ -21,6 +22,9 @@ IN_CI = {
 }
 # Every few units, a replica reads a segment with its recent dead items. Here that falls into the tenth.
 LISTING_CASES = {("spread", "zset-small"), ("whole", "zset-small"), ("whole", "consumers-large")}
+# On a cluster, a large collection gets an inventory once it has more dead items than live ones. Each write
+# then logs a fixed amount more, which exceeds a fifth in these rows. So they warm up beyond that point.
+INVENTORY_ROWS = ("set-large", "fields-large")
 CASES = [pytest.param(setup, name, marks=() if name in IN_CI[setup] else pytest.mark.long)
          for setup in SETUPS for name, row in ROWS.items() if can_run(row, setup)]
 
@@ -28,8 +32,12 @@ CASES = [pytest.param(setup, name, marks=() if name in IN_CI[setup] else pytest.
 @pytest.fixture
 def misses_of(tmp_path, monkeypatch):
     def count(setup, row):
+        unit = None
+        if setup != "one" and row.name in INVENTORY_ROWS:
+            monkeypatch.setattr(inventory, "DEAD_ALLOWED", 0)
+            unit = row.live
         with opened(setup, tmp_path) as nodes:
-            return misses(nodes, row, setup.endswith("down"))
+            return misses(nodes, row, setup.endswith("down"), unit)
 
     monkeypatch.setattr(store, "COUNTED_AT_ONCE", 0)       # bounds that so short a history would not reach
     monkeypatch.setattr(equivalent_dots, "KEYS_MAX", 10)

@@ -19,6 +19,7 @@ pytestmark = pytest.mark.slow
 DISK_MB = 24
 VALUE_BYTES = 8000
 PATIENT = ("--cluster-partitions", "8", "--read-request-timeout", "60000", "--write-request-timeout", "60000")
+RESUMED = "writes are accepted"            # in the log of a node
 numbers = itertools.count()
 
 
@@ -115,6 +116,19 @@ def fill_all(nodes, add, database=0):
     return keys
 
 
+def run_while_full(tool, nodes):
+    """Return the exit code and the output of a run during which no node has found room. A replica that
+    was behind may still merge its tables when it seems settled."""
+    def attempt():
+        if len(nodes) > 1:
+            keep_full(nodes)
+        resumed = [node.log.count(RESUMED) for node in nodes]
+        result = run(tool, "--at", at(nodes[0]))
+        return resumed == [node.log.count(RESUMED) for node in nodes] and result
+
+    return eventually(attempt)
+
+
 def delete(client, keys):
     pipeline = client.pipeline(transaction=False)
     for number, key in enumerate(keys):
@@ -146,7 +160,7 @@ def test_deletes_make_room_again_and_again(tmp_path, count, database, add):
     with nodes_on_small_disks(tmp_path, count) as (nodes, cluster):
         keys = fill_all(nodes, add, database)
         for tool in ("status", "doctor"):
-            code, said = run(tool, "--at", at(nodes[0]))
+            code, said = run_while_full(tool, nodes)
             assert code == 2, said
             assert all(f"{at(node)} refuses writes: the disk is full. Delete" in said for node in nodes), said
         assert all("the disk is full" in node.log for node in nodes)
@@ -156,7 +170,7 @@ def test_deletes_make_room_again_and_again(tmp_path, count, database, add):
         kept = {key: client.dump(key) for key in keys[:1]}
         delete(client, keys[len(keys) // 4:])
         assert_writes_resume(nodes, database)
-        assert all("writes are accepted" in node.log for node in nodes)
+        assert all(RESUMED in node.log for node in nodes)
         assert {key: client.dump(key) for key in kept} == kept
 
         keys = fill_all(nodes, add, database)

@@ -50,7 +50,7 @@ cdef bint waits_for_writer(Reads reads, Read request) except -1:
     if not is_for_client(request) or not may_be_unfinished(reads, request):
         return False
     cdef int writer = member_of(roster, request.actor)
-    if writer < 0 or is_majority_with_writer(request, writer):
+    if writer < 0 or not may_wait_for(request, writer):
         return False
     wait = WriterWait(reads, request.id)
     if writer == roster.me:
@@ -90,13 +90,11 @@ cdef bint may_be_unfinished(Reads reads, Read request) except -1:
     return 2 * (bits(request.equal) + has_arrived_here(reads, request)) <= request.plan.readable
 
 
-cdef bint is_majority_with_writer(Read request, int writer) except -1:
-    """Return whether the replicas that have a write are a majority if its node is counted, within one centre.
-    A replica sends only what was the newest there. So a read does not wait for one that has just frozen."""
-    cdef Plan plan = request.plan
-    cdef int position = plan.position(writer)
-    return plan.near == plan.everywhere and 0 <= position < plan.readable and (
-        2 * bits(request.equal | 1 << position) > plan.readable)
+cdef bint may_wait_for(Read request, int writer) except -1:
+    """Within one centre a read waits only for a node whose own replica has just shown it the write. Any other
+    may be frozen or cut off, and reads beside such a node shall stay quick."""
+    cdef int position = request.plan.position(writer)
+    return request.plan.near != request.plan.everywhere or (position >= 0 and request.equal >> position & 1)
 
 
 cdef bint has_arrived_here(Reads reads, Read request) except -1:

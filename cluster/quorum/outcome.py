@@ -18,6 +18,7 @@ from cluster.quorum.levels import BadLevel, text_of
 from cluster.versions.hlc import UNAGREED
 
 GIVEN_UP = refusal("TIMEOUT the command could not be run in time", Cause.TRY_AGAIN)
+BEING_REFILLED = refusal("LOADING the node that would list the keys has lost its data and is being refilled")
 MOVED_ON = refusal("CLUSTERDOWN another node runs the commands of this key now", Cause.TRY_AGAIN)
 NO_LOG = refusal("CLUSTERDOWN the commit log of this key has no majority", Cause.NO_LOG)
 NO_LEADER = refusal("NOQUORUM no majority of the key's replicas elected a leader in time")

@@ -9,12 +9,12 @@ from typing import Any
 
 from cluster.errors import StoreError
 from cluster.quorum.failure import refusal
+from cluster.quorum.outcome import BEING_REFILLED
 from cluster.standing.completeness import Completeness, Proof
 from cluster.standing.holdings import Holdings
 
 WATCH_MS = 50
 TOO_FEW = refusal("NOQUORUM too few replicas gave the keys of this database")
-BEING_REFILLED = refusal("LOADING the node that would list the keys has lost its data and is being refilled")
 
 
 class Confirmation:

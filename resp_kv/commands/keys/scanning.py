@@ -13,8 +13,7 @@ from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.databases import is_whole
 from cluster.placement.keys import SLOTS
 from cluster.quorum.levels import BadLevel
-from cluster.quorum.outcome import refused_at_once
-from cluster.standing.terms import BEING_REFILLED
+from cluster.quorum.outcome import BEING_REFILLED, refused_at_once
 from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.scan_words import ScanOptions, matching, scan_cursor
 from resp_kv.commands.table import arg, command

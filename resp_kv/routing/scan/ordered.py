@@ -9,7 +9,7 @@ snapshot (all_nodes.py). Such a replica also answers for a leader that is being 
 from collections.abc import Callable
 from typing import Any
 
-from cluster.standing.terms import BEING_REFILLED
+from cluster.quorum.outcome import BEING_REFILLED
 from resp_kv.commands.keys.scanning import PAGE_KEYS
 from resp_kv.commands.scan_words import ScanOptions
 from resp_kv.errors import CommandError

@@ -53,7 +53,8 @@ def test_a_run_is_resumed_until_the_code_changes(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(sys, "argv", ["release", "--workers", "1"])
 
     status, lines, _ = release()
-    assert status == 1 and ["test_some.py", "1", "2", "1", "1", "1"] in [line.split()[:-1] for line in lines]
+    lines = [line for line in lines if not line.startswith("test_idle.py")]    # the crash may end it early
+    assert status == 1 and lines[1].split()[:-1] == ["test_some.py", "1", "2", "1", "1", "1"]
     assert "failed: test_some.py::test_fails: AssertionError: it is broken" in lines
     assert "skipped 1: no browser" in lines
 

@@ -36,10 +36,10 @@ class Handover:
 
     def passes_on(self, plan: Any, level: int, error: Failure) -> bool:
         """Return whether a command that has just failed here, and done nothing, shall run elsewhere. Where
-        the other replicas are demoted too, that is worth it only if the store was the reason."""
+        the other replicas are silent or demoted too, that is worth it only if the store was the reason."""
         self.judge.look()
         return self.successor(plan, level) >= 0 or (
-            bool(self.judge.cause) and plan.readable > 1 and error.code == "IOERR")
+            bool(self.judge.cause) and plan.readable > 1 and error.code in ("IOERR", "MISCONF"))
 
     def follow_verdict(self) -> None:
         """The verdict may change in the middle of a command, so the rest has a turn of its own."""

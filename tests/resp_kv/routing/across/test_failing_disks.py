@@ -3,6 +3,7 @@
 import pytest
 
 from cluster.errors import WriteRefused
+from cluster.standing.handover import DISK_FAILED
 from resp_kv.routing.across import transaction
 from resp_kv.routing.across.parts import Step
 from tests.resp_kv.rig import ReplyError
@@ -16,7 +17,7 @@ from tests.resp_kv.routing.across.between_steps import (
     outcome,
     prepare,
 )
-from tests.resp_kv.routing.across.five_nodes import five_nodes, multi, stop_before, stopping
+from tests.resp_kv.routing.across.five_nodes import begin, five_nodes, multi, stop_before, stopping
 
 FAILED = "MISCONF writes are refused: writing the log failed. Reads go on"
 
@@ -107,3 +108,21 @@ def test_a_refused_commit_is_sent_again_while_there_is_time(cluster, step, is_br
         began_ms = cluster.loop.now_ms
         assert "may still take effect" in str(outcome(cluster, stop, replies))
         assert cluster.loop.now_ms - began_ms < 4 * cluster.options.write_ms
+
+
+@pytest.mark.parametrize(("silence_ms", "is_done"), [(700, True), (1500, False)])
+def test_a_failed_disk_leaves_a_write_to_the_other_replicas_although_they_are_silent(
+        cluster, silence_ms, is_done):
+    victim, *others = cluster.replicas_of("a")
+    client, asking = cluster.connect(victim), cluster.connect(victim)
+    for node in others:
+        cluster.machines[node].pause(silence_ms)
+    begin(asking, [["SET", "{a}other", 1]])                # so that they owe an answer
+    cluster.wait_ms(600)
+    fail_writes(cluster, [victim])
+    cluster.machines[victim].disk.error = FAILED
+    replies = begin(client, [["INCR", "a"]])
+    cluster.wait_until(lambda: replies)
+    assert str(replies[0]) == ("1" if is_done else DISK_FAILED)
+    cluster.wait_ms(silence_ms)
+    assert client.call("INCR", "a") == 1 + is_done

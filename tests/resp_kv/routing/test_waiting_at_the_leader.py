@@ -369,6 +369,24 @@ def test_a_lost_message_costs_only_time(nodes, lost):
     assert nodes.ask(0, ONE, "LLEN q") == 0
 
 
+def test_a_join_that_comes_twice_is_not_refused_after_it_was_served(nodes):
+    """Its node would take the ticket for unused, and not give back what a client that has gone has popped."""
+    nodes.wait_ms(50)
+    block(nodes, 1, "BLPOP q 0.05")
+    nodes.wait_ms(50)
+    nodes.lose_frames(lambda frame: is_message(frame, Message.JOIN) or is_message(frame, Message.SERVED))
+    worker = block(nodes, 1, "BLPOP q 0")
+    nodes.deliver_late(joins := list(nodes.lost))
+    nodes.ask(0, ONE, "RPUSH q a")
+    assert joins and nodes.ask(0, ONE, "LLEN q") == 0
+    nodes.lose_frames(lambda frame: is_message(frame, Message.WITHDRAW))
+    hang_up(worker)
+    nodes.deliver_late(joins)
+    nodes.lose_frames()
+    assert_at_rest(nodes)
+    assert nodes.ask(0, ONE, "LRANGE q 0 -1") == [b"a"]
+
+
 @pytest.mark.parametrize(("status", "member", "body"), [
     (99, 1, b""), (Message.ASK, 9, b""), (Message.RENEW, 1, b"odd"), (Message.JOIN, 1, b"junk"),
     (Message.JOIN, 1, b"*2\r\n$3\r\nDEL\r\n$1\r\nq\r\n")])

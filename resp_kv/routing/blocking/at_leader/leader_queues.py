@@ -64,7 +64,7 @@ class LeaderQueues:
         self.lingering: dict[LeaderDemand, None] = {}  # demands that have been empty; some are in use again
         self.served_hlcs: dict[bytes, int] = {}        # stored key -> a version in flight that was served
         self.filled: set[bytes] = set()                # awaited keys that had something when last served
-        self.known = LaneNumbers()                     # a late JOIN is refused, and an older ticket is over
+        self.known = LaneNumbers()                     # a late JOIN is ignored, and an older ticket is over
         self.dbs: dict[int, int] = {}                  # physical database -> its number
         self.number = self.env.random.getrandbits(62)  # other nodes may still know the last run's numbers
         self.rank = self.check_ms = 0
@@ -240,10 +240,14 @@ class LeaderQueues:
             self.messenger.send(member, Message.REFUSED, ticket, key)
 
     def join(self, number: int, waiter: Waiter, timeout_ms: int) -> bool:
-        """Let a command wait without running it. Return False if it has to be attempted instead."""
+        """Let a command wait without running it. Return False if it has to be attempted instead.
+
+        Its node then takes the ticket for unused. So one that has come before, and may have been served, is
+        ignored instead."""
+        if not self.known.advance(waiter.ticket):
+            return True
         demand = self.joinable.get(number)
-        if demand is None or not (self.is_leading(demand.leader) and demand.leader.is_ready()
-                                  and self.known.advance(waiter.ticket)):
+        if demand is None or not (self.is_leading(demand.leader) and demand.leader.is_ready()):
             return False
         key = demand.turns[0][0]
         if key in self.filled and 0 < timeout_ms < self.env.timers.anywhere(timers.LEADER_SWEEP):

@@ -1,6 +1,7 @@
 """What processes and logs tell: memory and descriptors at their greatest, words of a bug."""
 
 import os
+import re
 import threading
 
 RSS_BYTES_MAX = 400 << 20          # 16 MB of memtable, 16 MB of cache, the process, and links that are full
@@ -33,9 +34,14 @@ class Watch(threading.Thread):
                 found.append(f"node {number} took {self.rss_bytes[number] >> 20} MB")
             if self.descriptors[number] > DESCRIPTORS_MAX:
                 found.append(f"node {number} had {self.descriptors[number]} file descriptors open")
-            found += [f"node {number} logged: {line}" for line in node.log.splitlines()
-                      if any(word in line for word in BAD_WORDS)]
+            found += [f"node {number} logged: {entry}" for entry in entries_of(node.log)
+                      if any(word in entry for word in BAD_WORDS)]
         return found
+
+
+def entries_of(log):
+    """Return the entries of a log, each with its indented lines, such as those of a traceback."""
+    return re.split(r"\n(?=\S)", log)
 
 
 def descriptors_of(node):

@@ -47,7 +47,7 @@ PROBE_MS = 100
 # bit, so the two cannot meet, although two nodes may give out the same timestamp.
 cdef uint64_t NO_STAMP = 1 << 63
 cdef bytes PROBE_KEY = stored_key(0, b"")
-cdef bytes PROGRESS = b"+OK\r\n", QUEUED = b"+QUEUED\r\n"      # the bodies of a WORKING reply
+cdef bytes PROGRESS = b"+OK\r\n", BRIEF = b"+BRIEF\r\n", QUEUED = b"+QUEUED\r\n"   # bodies of a WORKING reply
 
 
 @cython.no_gc
@@ -73,9 +73,12 @@ cdef class IncomingCommand(Sink):
 
     cpdef int prolong(self) except -1:
         """Begin the time-out again, here and at the sender, once a quarter of it is over."""
-        if tell_working(self, PROGRESS):
-            self.cut_off_ms = self.remote.env.monotonic_ms + self.remote.patience_ms(self.timeout_ms)
-        return 0
+        return tell_progress(self, PROGRESS)
+
+    def prolong_attempt(self):
+        """Do the same for brief work, which does not renew the sender's Deadline. The sender cannot judge
+        that alone, since it does not know for how long the command has waited before."""
+        tell_progress(self, BRIEF)
 
     def keep_sender_waiting(self):
         """Tell the sender that it is in a long queue that moves. The cut-off stays, since the sender may not
@@ -115,6 +118,12 @@ cdef class IncomingCommand(Sink):
         if request.result == DECLINED:
             return self.decline(request.text)
         return self.answer(request.reply, request.text)
+
+
+cdef int tell_progress(IncomingCommand command, bytes body) except -1:
+    if tell_working(command, body):
+        command.cut_off_ms = command.remote.env.monotonic_ms + command.remote.patience_ms(command.timeout_ms)
+    return 0
 
 
 cdef bint tell_working(IncomingCommand command, bytes body) except -1:
@@ -219,9 +228,11 @@ cdef class RemoteCommands(Course):
         if frame.kind != REPLY:
             return 0
         if status == WORKING:
-            if frame.body[:frame.body_bytes] == QUEUED:
+            body = frame.body[:frame.body_bytes]
+            if body == QUEUED:
                 self.keep_waiting(request)
-            elif is_brief_work(self.roster, self.env.monotonic_ms - request.began_ms, request.timeout_ms):
+            elif body == BRIEF or is_brief_work(
+                    self.roster, self.env.monotonic_ms - request.began_ms, request.timeout_ms):
                 self.prolong_attempt(request)
             else:
                 self.prolong(request)
@@ -237,16 +248,22 @@ cdef class RemoteCommands(Course):
         return self.requests.finish(request, SUCCESS, None)
 
     def prolong(self, ForwardedJob request):
+        """Begin the Deadline and the time-out of a command again, also at the node that it is relayed for."""
         request.deadline.renew(self.roster)
-        self.prolong_attempt(request)
-
-    def prolong_attempt(self, ForwardedJob request):
-        """Begin the time-out of a command again, also at the node that this one relays it for. The Deadline
-        must not shorten it, since the receiver has moved the cut-off."""
-        self.requests.await_expiry(request, request.timeout_ms)
-        request.cut_off_ms = self.env.monotonic_ms + self.patience_ms(request.timeout_ms)
+        self.begin_timeout_again(request)
         if isinstance(request.sink, IncomingCommand):
             request.sink.prolong()
+
+    def prolong_attempt(self, ForwardedJob request):
+        """Do the same for its time-out alone."""
+        self.begin_timeout_again(request)
+        if isinstance(request.sink, IncomingCommand):
+            request.sink.prolong_attempt()
+
+    def begin_timeout_again(self, ForwardedJob request):
+        """The Deadline must not shorten it, since the receiver has moved the cut-off."""
+        self.requests.await_expiry(request, request.timeout_ms)
+        request.cut_off_ms = self.env.monotonic_ms + self.patience_ms(request.timeout_ms)
 
     def keep_waiting(self, ForwardedJob request):
         """Renew the Deadline of a command in a long queue. Its cut-off stays, so the number of its attempts

@@ -106,7 +106,7 @@ cdef class IncomingJob(RoutedJob):
         return self.command.prolong()
 
     def prolong_attempt(self):
-        self.command.prolong()
+        self.command.prolong_attempt()
 
     def keep_sender_waiting(self):
         self.command.keep_sender_waiting()

@@ -21,7 +21,8 @@ pytestmark = pytest.mark.slow
 
 @pytest.mark.parametrize(("scenario", "seed", "first_version"), [
     pytest.param("tempest", 824002419, NEWEST, id="short queue"),
-    pytest.param("growth", 824002630, 3, id="brief work")])
+    pytest.param("growth", 824002630, 3, id="brief work"),
+    pytest.param("growth", 923685153, NEWEST, id="brief work after elections")])
 def test_a_client_is_answered_within_four_time_outs(scenario, seed, first_version):
     options = replace(SCENARIOS[scenario](seed), first_version=first_version)
     assert failure_of(mix_in(make_distant(options))) is None

@@ -7,6 +7,7 @@ import pytest
 
 from benchmarks.nodes.kinds import background, foreground
 from tests.resp_kv.rig import ReplyError
+from tests.sim import clock
 from tests.sim.costs.cluster import simulated
 
 pytestmark = pytest.mark.slow
@@ -47,8 +48,10 @@ def test_four_times_the_nodes_at_most_double_the_background_of_each():
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("partitions", [256, 2048])
 @pytest.mark.parametrize("rate", [8, 2], ids=["same load of a node", "same total"])
-def test_a_node_among_100_sends_at_most_twice_what_one_among_25_does(partitions, rate):
-    """It counts for as long as the rarest routine takes, which is the inquiry among 100."""
+def test_a_node_among_100_sends_at_most_twice_what_one_among_25_does(partitions, rate, monkeypatch):
+    """It counts for as long as the rarest routine takes, which is the inquiry among 100. So many nodes have
+    as many events by then as a small cluster that hangs."""
+    monkeypatch.setattr(clock, "EVENTS_MAX", 2 * clock.EVENTS_MAX)
     check_growth(background_of(25, partitions, 8, 10_000), background_of(100, partitions, rate, 40_000))
 
 

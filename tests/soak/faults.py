@@ -131,6 +131,7 @@ class Faults:
         return lambda: self.cluster[victim].start(wait=False)
 
     def stop(self, victim, other, clients):
+        self.cluster[victim].wait_until_up()       # a process that has just begun has no handler yet
         status = self.cluster[victim].stop()
         assert status == 0, f"node {victim} ended with status {status} at SIGTERM"
         return lambda: self.cluster[victim].start(wait=False)

@@ -254,7 +254,7 @@ cdef class Answers:
                 frame.key, frame.key_bytes, round_in(frame, member), &left_ms)
             header.lease_left_ms = left_ms
             if status == APPLIED and may_be_outvoted(plan, frame) and has_all(
-                    self.leases, plan, frame.key[:frame.key_bytes]):
+                    self.leases, plan, frame.key[:frame.key_bytes], frame.header.hlc):
                 header.flags = AT_HOLDER
             elif status == SUPERSEDED and frame.kind == WRITE and self.leases.bypasses.may_have_bypassed(
                     frame.key, frame.header.hlc, member):

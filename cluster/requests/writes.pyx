@@ -242,7 +242,7 @@ cdef class Writes(Course):
             if answer == REFUSED_HERE and must_be_stored(request) and request.exposure == UNSENT:
                 return self.requests.finish(request, FAILED, Failure(request.text, True))
             if answer == TAKEN and request.exposure != FINAL and request.changes is None:
-                request.is_at_holder = has_all(self.leases, plan, request.key)
+                request.is_at_holder = has_all(self.leases, plan, request.key, request.hlc)
                 if request.is_at_holder and request.level == QUORUM:
                     request.expose(FINAL)
             if answer == TAKEN and request.owner != LOGGED_STAMP:
@@ -429,7 +429,7 @@ cdef class Writes(Course):
     cdef bint has_precedence(self, Write request) except -1:
         """Return whether a delegated write may be stamped past another blind write."""
         return (request.owner == DELEGATED_STAMP and not yields(request) and self.clock.believes(
-            self.replica.newest_hlc) and has_all(self.leases, request.plan, request.key))
+            self.replica.newest_hlc) and has_all(self.leases, request.plan, request.key, 0))
 
     cdef bint is_replaced_here(self, Write request) except -1:
         """Return whether something may have followed a write that this node took as the lease holder."""

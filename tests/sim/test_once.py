@@ -160,3 +160,39 @@ def test_a_set_at_all_keeps_its_stamp_under_a_later_set_at_one_that_the_holder_c
         assert not world.finish(write).stamps.restamps
 
     ScriptedWorld(script).run()
+
+
+def becomes_coordinator_with_a_shared_lease(world):
+    for _ in range(20):
+        world.ask("GET", 1)
+        world.wait_ms(10)
+    world.handovers.ask(1, True)
+    world.wait_ms(150)
+    return 1
+
+
+def refills_another_partition(world):
+    """The case of the seed 113567879, in which it is a lost range."""
+    node = world.machines[0].node
+    partition = node.coordinator.roster.plan_for(world.keys[0].stored).partition
+    node.replica.set_refilling(partition ^ 1, True)
+    world.loop.call_later(100, node.replica.set_refilling, partition ^ 1, False)
+    return 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("prepare", [becomes_coordinator_with_a_shared_lease, refills_another_partition])
+def test_a_set_that_its_coordinator_shows_by_a_lease_keeps_its_stamp(prepare):
+    def script(world):
+        world.take_leases()
+        holder = prepare(world)
+        world.hold(lambda source, target, kind: source == holder and kind == "W")
+        write = world.begin("SET", holder)
+        world.wait_until(lambda: world.held)
+        assert world.ask("GET", holder).shown == write.value
+        world.hold()
+        world.ask("SET", 3)
+        world.release()
+        assert not world.finish(write).stamps.restamps
+
+    ScriptedWorld(script, sharing=True).run()

@@ -8,6 +8,7 @@ can find out whether it has run (atomic/receipts.pyx), so it ends here as soon a
     OUTRUN    nothing was done. It is routed again when this node has that plan, too
 
 A node that is given a command while another one leads its commit log relays it there, and the reply back.
+One that has waited long at a distance is declined instead, so that its sender begins a new attempt.
 
 A command may rightly take long, so it says nothing about its node. If it does, the node is sent a probe,
 which it answers at once. A node that leaves the probe unanswered gets no more commands (Roster.responsive),
@@ -26,13 +27,14 @@ from cluster.bus.results cimport DECLINED, FAILED, MOVED, NO_QUORUM, OPEN, SUCCE
 from cluster.bus.transfer cimport transfer_ms
 from cluster.bus.waits cimport ending_waits
 from cluster.bus.wire cimport (
-    APPLIED, DEFINITE, EXECUTE, IS_FAILURE, NOT_BEGUN, PLAIN, REPLY, STALE, WORKING, Header, make_frame,
-    zero,
+    APPLIED, DEFINITE, EXECUTE, IS_FAILURE, NOT_BEGUN, PLAIN, REPEATED, REPLY, STALE, WORKING, Header,
+    make_frame, zero,
 )
 from cluster.placement.keys cimport stored_key
 from cluster.requests.unfinished_writes cimport call_at_end
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
+from cluster.branches import reached
 from cluster.bus.deadline import is_brief_work
 from cluster.bus.wire import REPLY_BYTES_MAX
 from cluster.quorum import outcome
@@ -105,6 +107,9 @@ cdef class IncomingCommand(Sink):
         cdef uint64_t now_ms = self.remote.env.monotonic_ms
         if now_ms >= self.cut_off_ms or not self.is_wanted():
             return self.decline(outcome.GIVEN_UP)
+        if is_better_sent_anew(self):
+            reached("a command has waited too long for a relay")
+            return self.decline(outcome.GIVEN_UP)
         if self.hops >= HOPS_MAX or not self.remote.execute(
                 member, self.key, self.body, self.level, self.cut_off_ms - now_ms, self.flags, self,
                 self.number, self.origin, self.hops + 1, self.ticket):
@@ -118,6 +123,17 @@ cdef class IncomingCommand(Sink):
         if request.result == DECLINED:
             return self.decline(request.text)
         return self.answer(request.reply, request.text)
+
+
+cdef bint is_better_sent_anew(IncomingCommand command) except -1:
+    """Return whether a command has waited too long here for a relay, which has only the time that is left.
+
+    At a distance, the next leader may need most of a time-out for its election and its first entries. If the
+    relay gives up meanwhile, the sender has to ask for the receipt, and its Deadline ends. A repeated command
+    may get no further attempt, so it is relayed all the same."""
+    if not command.remote.roster.farthest_ms or command.flags & REPEATED:
+        return False
+    return command.remote.env.steady_ms() + command.timeout_ms * 2 // 3 > command.due_ms
 
 
 cdef int tell_progress(IncomingCommand command, bytes body) except -1:

@@ -13,7 +13,8 @@ from tests.sim.costs.test_shared_reads import connect
 from tests.sim.distance import make_distant
 from tests.sim.named import SCENARIOS
 from tests.sim.rot import mix_in
-from tests.sim.run import failure_of
+from tests.sim.run import failure_of, options_of_seed
+from tests.sim.search import marks
 from tests.sim.test_unfinished_writes import run, stuck_write
 
 pytestmark = pytest.mark.slow
@@ -26,6 +27,11 @@ pytestmark = pytest.mark.slow
 def test_a_client_is_answered_within_four_time_outs(scenario, seed, first_version):
     options = replace(SCENARIOS[scenario](seed), first_version=first_version)
     assert failure_of(mix_in(make_distant(options))) is None
+
+
+def test_a_command_that_has_waited_at_an_interim_leader_gets_a_new_attempt_at_the_next(search):
+    search.reach(lambda seed: replace(options_of_seed("centres", seed, is_distant=True), markers=True),
+                 marks("a command has waited too long for a relay"), 113568987)
 
 
 def test_the_shared_read_of_a_later_command_does_not_outlast_the_deadline():

@@ -107,8 +107,7 @@ ci-simulator:
 	@output=$$($(WHEN_IDLE) $(CI_PYTEST) $(SIDE_BY_SIDE) -n $$(nproc) --timeout 7200 tests/sim 2>&1); \
 		status=$$?; printf '\n%s\n' "$$output"; exit $$status
 
-# The old releases come first: on a new machine, a test that had to build one would run out of time.
-test-release: $(READY) ci-old-releases  ## the long tests and SEEDS=5000 new seeds, in hours; goes on where it was interrupted
+test-release: $(READY)  ## the long tests and SEEDS=5000 new seeds, in hours; goes on where it was interrupted
 	@$(TESTING) $(BIN)/python -m tests.release $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(ARGS)
 
 test-cost: $(READY)  ## CPU time of each test file, with its servers; LEVEL=quick, ci or release

@@ -25,6 +25,8 @@ STAGES = {"long tests": ("--level", "release", "tests", "--ignore", "tests/sim")
           "sweeps": ("tests/release/sweeps.py",)}
 # The simulator has a clock of its own, so it can do with the CPU time that those stages leave idle.
 SIMULATIONS = ("--level", "release", "tests/release/sweeps.py", "tests/sim", "--timeout", "14400")
+# This comes first: on a new machine, a test that had to build an old release would run out of time.
+PREPARATION = ("-m", "tests.upgrade.releases")
 COMPLETED = (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED, pytest.ExitCode.NO_TESTS_COLLECTED)
 SEED_MIN = 100_000_000                     # above those that tests name
 
@@ -62,6 +64,9 @@ def run(journal, code, options):
     found = journal.settings()
     if found is None or options.anew or not (options.keep or wanted.items() <= found.items()):
         journal.begin(wanted | {"first_seed": random.randrange(SEED_MIN, 10 * SEED_MIN)})
+    print("building the old releases", file=sys.stderr, flush=True)
+    if subprocess.run([sys.executable, *PREPARATION], cwd=ROOT, stdout=subprocess.DEVNULL).returncode:
+        return False
     simulations = start_stage(journal, "simulations", SIMULATIONS, options.workers, lower_priority)
     if all(has_ended(journal, name, start_stage(journal, name, arguments, options.workers))
            for name, arguments in STAGES.items()):

@@ -17,6 +17,7 @@ pytestmark = pytest.mark.xdist_group("test_some.py")
 
 @pytest.fixture(autouse=True)
 def counted(request):
+    assert os.path.exists("built")
     with open("runs", "a") as file:
         print(request.node.originalname, file=file)
 
@@ -47,6 +48,7 @@ def test_a_run_is_resumed_until_the_code_changes(tmp_path, monkeypatch, capsys):
     (tmp_path / "test_idle.py").write_text(IDLE_SUITE)
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2]))
     monkeypatch.setattr(run, "ROOT", tmp_path)
+    monkeypatch.setattr(run, "PREPARATION", ("-c", "open('built', 'w')"))
     monkeypatch.setattr(run, "STAGES", {"tests": ("test_some.py",)})
     monkeypatch.setattr(run, "SIMULATIONS", ("test_idle.py",))
     monkeypatch.setattr(run, "code_under_test", lambda: "first")
@@ -67,6 +69,10 @@ def test_a_run_is_resumed_until_the_code_changes(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(run, "code_under_test", lambda: "second")
     status, lines, ran = release()
     assert status == 0 and len(ran) == 6 and lines[-1].startswith("code second, 5000 new seeds")
+
+    monkeypatch.setattr(run, "PREPARATION", ("-c", "raise SystemExit(1)"))
+    status, _, ran = release()
+    assert status == 1 and ran == []
 
 
 def test_a_line_that_was_cut_costs_no_other_result(tmp_path):

@@ -126,7 +126,7 @@ cdef class ReverseTableCursor(TableCursor):
             first -= 1
         self._open_run(first)
         while last >= self.run_first + self.run_count:     # too much to be opened at once
-            self._open_run(self.run_first + self.run_count)
+            self._open_run(max(self.run_first + self.run_count, last + 1 - self.run_count))
         return 0
 
     cdef int unfold(self, uint32_t block) except -1 nogil:

@@ -12,7 +12,7 @@ entry. Moving on tries the innermost first.
 from engine.coding.buffer cimport Buffer, append, discard, reserve
 from engine.coding.varint cimport load32, load64
 from engine.entries.entry cimport Lookup
-from engine.tables.block cimport Block, Piece, copy_of, open_run, raw_bytes_of
+from engine.tables.block cimport TRAILER_BYTES, Block, Piece, copy_of, open_run, raw_bytes_of
 from engine.tables.block_reader cimport (
     DAMAGED, OVER, THERE, first_in_block, next_in_block, open_view, seek_in_block,
 )
@@ -28,6 +28,7 @@ cdef extern from "Python.h" nogil:
 
 cdef enum:
     KEPT_BYTES_MAX = 4 << 20       # of a buffer that a large value has blown up
+    EXPANSION_MAX = 4              # how many times its readahead a cursor decompresses at once
 
 
 cdef inline void trim(Buffer* buffer) noexcept nogil:
@@ -41,12 +42,29 @@ cdef inline int64_t large_bytes_of(TableCursor cursor) noexcept nogil:
             + cursor.raw.room * (cursor.raw.room > KEPT_BYTES_MAX))
 
 
+cdef uint32_t blocks_within(const char* stored, const char* lengths, uint32_t count,
+                            uint64_t raw_bytes_max) noexcept nogil:
+    """Return how many of these neighbouring blocks have at most so many raw bytes together, but at least 1.
+    The blocks are not checked yet, so damage may change the count."""
+    cdef uint64_t raw_bytes = 0
+    cdef uint32_t i, length
+    for i in range(count):
+        length = load32(lengths + <size_t>i * 4)
+        if length >= TRAILER_BYTES:
+            raw_bytes += raw_bytes_of(stored, length)
+        if i and raw_bytes > raw_bytes_max:
+            return i
+        stored += length
+    return count
+
+
 cdef class TableCursor(Cursor):
     """A Cursor over the entries of a table.
 
     Without `loads` it reads the disk itself, and may live in any thread; the cache is passed by, unless
     `cached` (PEEK or FILL). Every block that it reads is decompressed, so its reads begin with one block and
-    grow up to `readahead_bytes`. With `loads` it uses cache and page cache only, on
+    grow up to `readahead_bytes`. Of values that compress very well, it decompresses only a part of such a
+    read, since a merge has many cursors. With `loads` it uses cache and page cache only, on
     the loop: when a block is missing, seek and advance return NEEDS_DISK, `valid` is 0, and that block and
     those behind it up to `readahead_bytes` are noted; seek again after the install."""
 
@@ -225,6 +243,7 @@ cdef class TableCursor(Cursor):
             self._read(offset, size)
             if size <= KEPT_BYTES_MAX < raw_bytes_of(self.stored.at, load32(lengths)):
                 wait_for_large_buffers()
+            count = blocks_within(self.stored.at, lengths, count, EXPANSION_MAX * self.readahead_bytes)
             open_run(self.decompressor, self.source, self.stored.at, offset, lengths, count, raw,
                      &self.pieces)
             if count == 1 and raw.used:            # it was compressed

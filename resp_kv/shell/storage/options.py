@@ -22,6 +22,7 @@ DISK_PER_TABLE = 16
 SMALL_TABLE_BYTES, DISK_PER_SMALL_TABLE = 8 << 20, 8       # on a tiny disk, so that flushes stay rare
 DISK_PER_LOG_STEP = 64
 READAHEAD = Cap(Options.compaction_readahead_bytes, 2048, 64 * KIB)       # of each input of a compaction
+SCAN_READAHEAD = READAHEAD._replace(default=Options.scan_readahead_bytes)
 
 
 def engine_options(config, disk_bytes=0):
@@ -45,4 +46,5 @@ def memory_options(config, table_bytes_max):
     level_bytes = min(Options.level_bytes_base, max(2 * config.get("memtable-bytes"), table_bytes_max))
     level1_bytes_max = min(Options.level_bytes_base, LEVEL1_GROWTH * level_bytes)
     return {"level_bytes_base": level_bytes, "level1_bytes_max": level1_bytes_max,
-            "compaction_readahead_bytes": READAHEAD.under(config.sizing.limit_bytes)}
+            "compaction_readahead_bytes": READAHEAD.under(config.sizing.limit_bytes),
+            "scan_readahead_bytes": SCAN_READAHEAD.under(config.sizing.limit_bytes)}

@@ -9,6 +9,11 @@ has doubled.
 
 On a cluster a purge runs at the key's coordinator and never counts on fallbacks: a side of a split that
 lacks a quorum must not remove a field whose deadline the other side has extended.
+
+After a start or a change of the cluster, every replica schedules what it finds, because the new coordinator
+may have missed the last writes of the old one. All but the first of those purges find nothing to do. A walk
+does not see writes that are still in a commit log, so it is repeated when they have left it. The walks after
+an overflow can go on for ever, so they leave each hash to its coordinator.
 """
 
 import asyncio
@@ -62,6 +67,9 @@ class FieldPurger:
         self.node, self.store = node, node.keyspaces[0].shared.store
         self.schedule: FieldSchedule = node.keyspaces[0].shared.field_schedule
         self.found = FieldSchedule()
+        self.schedules_all_found = True    # and not only the hashes that this node coordinates
+        self.searched_state: object = "never"
+        self.unfinished: dict[int, int] = {}       # by partition: its oldest log entry when that state began
         self.jobs = 0
         self.resumes_ms = 0
         self.unchecked: Iterator[tuple[int, bytes]] = iter(())
@@ -143,10 +151,10 @@ class FieldPurger:
         self.resumes_ms = self.node.monotonic_ms + delay_ms // 100
 
     def take_found(self) -> bool:
-        """Schedule some of what a walk has found, if this node coordinates it; return if more is left."""
+        """Schedule some of what a walk has found; return whether more is left."""
         for _ in range(min(len(self.found), MOVED_AT_ONCE)):
             found = self.found.take(FOREVER_MS)
-            if found is not None and self.coordinates(*found[:2]):
+            if found is not None and (self.schedules_all_found or self.coordinates(*found[:2])):
                 self.schedule.note(*found)
         return len(self.found) > 0
 
@@ -163,6 +171,22 @@ class FieldPurger:
             return None
         roster = self.node.router.coordinator.roster
         return roster.since, [roster.is_alive(member) for member in range(len(roster.members))]
+
+    def may_have_missed_writes(self) -> bool:
+        """Return whether a walk is due because of other nodes. The caller must then start one."""
+        state = self.cluster_state()
+        has_changed, self.searched_state = state != self.searched_state, state
+        if state is None:
+            return has_changed
+        coordinator = self.node.router.coordinator
+        if has_changed:
+            self.unfinished = {plan.partition: hlc for plan in coordinator.roster.plans
+                               if (hlc := coordinator.logs.oldest_hlc(plan.partition))}
+            return True
+        count = len(self.unfinished)
+        self.unfinished = {partition: hlc for partition, hlc in self.unfinished.items()
+                           if coordinator.logs.oldest_hlc(partition) == hlc}
+        return len(self.unfinished) < count
 
     # -- in a server --------------------------------------------------------------------------
 
@@ -194,23 +218,21 @@ class FieldPurger:
 
     async def search_forever(self, driver: Any) -> None:
         walker = Walker(driver, asyncio.get_running_loop())
-        searched: object = "never"
         rested_s = 0.0
         try:
             while True:
-                state, began_s = self.cluster_state(), time.monotonic()
+                has_missed_writes, began_s = self.may_have_missed_writes(), time.monotonic()
                 is_wanted = began_s >= rested_s or not len(self.schedule)
-                if state != searched or (self.schedule.has_overflowed and is_wanted):
-                    searched = state
-                    await self.search(walker)
+                if has_missed_writes or (self.schedule.has_overflowed and is_wanted):
+                    await self.search(walker, has_missed_writes)
                     rested_s = began_s + WALK_REST * (time.monotonic() - began_s)
                 await asyncio.sleep(until_next(asyncio.get_running_loop(), SEARCH_PERIOD_S))
         finally:
             walker.stop()
 
-    async def search(self, walker: Any) -> None:
+    async def search(self, walker: Any, schedules_all: bool) -> None:
         self.schedule.has_overflowed, walk, ended = False, DueHashes(self.store.field_slots), asyncio.Event()
         walker.start(self.store.walk(walk), walk, lambda _: ended.set())
         await ended.wait()
-        self.found = walk.found
+        self.found, self.schedules_all_found = walk.found, schedules_all
         self.schedule.has_overflowed |= walk.found.has_overflowed

@@ -13,6 +13,7 @@ from resp_kv.messages.channels import PATTERN
 from resp_kv.shell.storage.field_purger import FieldPurger
 from tests.resp_kv.commands.hashes.servers import OneNode, ThreeNodes, fill, numbered, server
 from tests.resp_kv.commands.replies import fields
+from tests.resp_kv.faulty import STEP_MS, FaultyNodes
 
 __all__ = ["server"]
 
@@ -174,11 +175,41 @@ def test_a_restarted_node_finds_its_hashes(tmp_path):
     server.close()
 
 
-def test_only_the_coordinator_schedules_what_a_walk_has_found(tmp_path):
+@pytest.mark.parametrize("size", [3, 300])
+@pytest.mark.parametrize(("count", "is_lost", "lives_ms"), [
+    pytest.param(3, lambda frame: frame.target == 1, 500, id="its successor has missed the write"),
+    pytest.param(5, lambda frame: frame.kind in "cd", 0, id="the write is still in the logs")])
+def test_the_last_write_of_a_dead_leader_is_purged(tmp_path, count, is_lost, lives_ms, size):
+    """Node 0 leads, and node 1 follows it in rank. The leader lives for `lives_ms` after the write."""
+    nodes = FaultyNodes(tmp_path, count, range(count))
+    purgers = [FieldPurger(node.rig.node) for node in nodes.nodes[1:]]
+
+    def work_for(duration_ms):
+        for _ in range(duration_ms // STEP_MS):
+            for purger in purgers:
+                if purger.may_have_missed_writes():
+                    search(purger)
+                purger.step()
+            nodes.wait_ms(STEP_MS)
+
+    nodes.ask(0, "HSET h lasting 1")
+    work_for(500)
+    nodes.lose_frames(is_lost)
+    expiring = " ".join(f"f{number} 1" for number in range(size))
+    nodes.begin(0, f"HSETEX h PX 5000 FIELDS {size} {expiring}")
+    nodes.wait_ms(lives_ms)
+    nodes.split([0], range(1, count))
+    nodes.lose_frames()
+    work_for(8000)
+    assert sum(purger.node.stats.expired_subkeys for purger in purgers) == size
+    nodes.close()
+
+
+def test_only_the_coordinator_schedules_what_is_found_after_an_overflow(tmp_path):
     server = ThreeNodes(tmp_path)
     server("HSETEX h EX 100 FIELDS 1 a 1")
     follower = server.purgers[1]
-    state = follower.cluster_state()
+    state, follower.schedules_all_found = follower.cluster_state(), False
     for scheduled in (0, 1):
         search(follower)
         follower.step()

@@ -20,6 +20,7 @@ from tests.e2e.two_servers import TIMEOUT_S, Link, redis_server
 
 QUICK = ("--repl-diskless-sync-delay", "0", "--repl-backlog-size", "32mb", "--hz", "100")
 SOON_MS = 10                     # what expires so soon is not compared
+GONE = -2                        # the deadline of a key or field that has expired since its value was read
 
 
 @contextlib.contextmanager
@@ -168,7 +169,7 @@ def contents(server, databases=range(4), *, is_following=False):
         return time_ms - HOLD_MS if is_following and HOLD_MS <= time_ms < HOLD_MS * 1.05 else time_ms
 
     def is_live(time_ms):
-        return not 0 < real_time(time_ms) < 1000 * time.time() + SOON_MS
+        return time_ms != GONE and not 0 < real_time(time_ms) < 1000 * time.time() + SOON_MS
 
     def ask(*words):
         return link.value(*[word if isinstance(word, bytes) else str(word).encode() for word in words])
@@ -185,7 +186,7 @@ def contents(server, databases=range(4), *, is_following=False):
                 if not isinstance(deadline_ms, int):
                     (seconds, microseconds), life_ms = ask("TIME"), ask("PTTL", key)
                     now_ms = int(seconds) * 1000 + int(microseconds) // 1000
-                    deadline_ms = -1 if life_ms < 0 else About(now_ms + life_ms)
+                    deadline_ms = life_ms if life_ms < 0 else About(now_ms + life_ms)
                 if kind == b"string" and value.startswith(b"HYLL"):        # only Redis caches the count
                     value = value[:8] + value[16:]
                 if kind == b"hash":
@@ -208,5 +209,13 @@ class About(int):
 def assert_same(source, target, databases=range(4), *, is_following=False):
     expected, found = contents(source, databases), contents(target, databases, is_following=is_following)
     different = [key for key in expected.keys() | found.keys() if expected.get(key) != found.get(key)]
-    assert not different, [(repr(key)[:80], repr(expected.get(key))[-600:], repr(found.get(key))[-600:])
+    assert not different, [(repr(key)[:80], *first_difference(expected.get(key), found.get(key)))
                            for key in different[:3]]
+
+
+def first_difference(expected, found):
+    """Return both as text, from a little before the place where they begin to differ."""
+    texts = repr(expected), repr(found)
+    places = (place for place, (one, other) in enumerate(zip(*texts, strict=False)) if one != other)
+    start = max(0, next(places, 0) - 200)
+    return [text[start:start + 600] for text in texts]

@@ -26,10 +26,12 @@ def test_nothing_is_wrong_after_a_few_faults(seed):
 
 @pytest.mark.long
 @pytest.mark.skipif(bool(why_not()), reason=str(why_not()))
-@pytest.mark.parametrize("is_sloppy", ["no", "yes"])
-def test_five_nodes_are_one_redis_unless_fallbacks_count(is_sloppy):
-    faults = soak(22, 3, nodes=5, directives=(*FEW_PARTITIONS, "--sloppy-whole-databases", is_sloppy))
-    assert bool(faults) == (is_sloppy == "yes"), faults
+@pytest.mark.parametrize(("is_sloppy", "runs"), [("no", 1), ("yes", 4)], ids=["no", "yes"])
+def test_five_nodes_are_one_redis_unless_fallbacks_count(is_sloppy, runs):
+    """Real timing decides whether fallbacks take a write that is then missed, so that search may go on."""
+    directives = (*FEW_PARTITIONS, "--sloppy-whole-databases", is_sloppy)
+    fault = next((fault for _ in range(runs) for fault in soak(22, 3, nodes=5, directives=directives)), None)
+    assert (fault is not None) == (is_sloppy == "yes"), fault
 
 
 def test_what_one_replica_says_is_found_to_be_too_little():

@@ -164,9 +164,12 @@ def test_the_leader_gives_up_its_work_and_returns(cluster, fault):
         if fault == "writes fail":
             loads.append(stack.enter_context(own_load))
         go_on(*loads)
-        assert names("status", others[0], victim, cause)
-        assert any(line.startswith("resp_kv_disk_failed{") and line.endswith("} 1.0")
-                   for line in metrics_of(victim))
+        # A disk is slow only in comparison, so one late answer of another node withdraws that verdict for a
+        # moment. The other verdicts must stand.
+        seconds = PATIENCE_S if fault == "reads are slow" else 0
+        eventually(lambda: names("status", others[0], victim, cause), seconds)
+        eventually(lambda: any(line.startswith("resp_kv_disk_failed{") and line.endswith("} 1.0")
+                               for line in metrics_of(victim)), seconds)
         assert cluster[cluster.master(cluster.nodes.index(victim))] is not victim
         victim.disk.mend()
         eventually(lambda: leads(victim), PATIENCE_S)

@@ -153,7 +153,7 @@ class Heartbeats(PeerProtocol):
         demoted = [member for member in candidates
                    if coordinator.roster.is_demoted(plan, member) and not coordinator.roster.is_busy(member)]
         return Replicas(candidates, holders, quorum, coordinator.replica.is_refilling(plan.partition),
-                        demoted, self.me in candidates and coordinator.roster.is_outlying(plan, self.me))
+                        demoted)
 
     def counts(self, member: int) -> bool:
         """Return whether a member counts at the default write level, which may be local to a data centre."""

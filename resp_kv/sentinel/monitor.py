@@ -44,7 +44,6 @@ class Replicas(NamedTuple):
     quorum: int                        # how many of the candidates a write needs
     is_refilling: bool = False         # this node is still copying the database
     demoted: Sequence[int] = ()        # the candidates that are behind or slow
-    is_outlying: bool = False          # another data centre than this node's has most of them
 
 
 class Cluster(Protocol):
@@ -203,7 +202,7 @@ class Monitor:
             eligible.add(me)
             if group.eligible_ms is None or replicas.is_refilling:
                 group.eligible_ms = self.clock_ms
-            self.claim_if_due(group, self.available(group, replicas, heard),
+            self.claim_if_due(group, self.available(database, replicas, heard),
                               self.clock_ms - group.eligible_ms >= SETTLE_MS)
         else:
             group.eligible_ms = None
@@ -224,19 +223,28 @@ class Monitor:
     def is_heard(self, member: int) -> bool:
         return member in self.heard_ms and self.clock_ms < self.heard_ms[member] + self.cluster.silence_ms
 
-    def available(self, group: Group, replicas: Replicas, heard: dict[int, Report]) -> list[int]:
+    def available(self, database: int, replicas: Replicas, heard: dict[int, Report]) -> list[int]:
         """Return the available candidates in order, given that this node is eligible."""
+        group, starting = self.groups[database], self.starting_too(database, replicas.candidates)
         found = {self.cluster.me, *[member for member, report in heard.items() if member in report.eligible]}
         for report in heard.values():
             found.update(member for member in report.eligible if member not in heard)
-        if group.claim is None and self.clock_ms < group.began_ms + self.cluster.silence_ms:
-            found.update(replicas.candidates)      # nodes start together: leave the first one time to claim
-            if replicas.is_outlying:               # those that it has yet to meet count as demoted
-                return list(replicas.candidates)
-        available = [member for member in replicas.candidates if member in found]
+        available = [member for member in replicas.candidates if member in found or member in starting]
         grace_ms = self.cluster.length_ms(timers.SENTINEL_DEMOTED)
-        current = [one for one in available if not group.is_passed_over(one, self.clock_ms, grace_ms)]
+        current = [one for one in available
+                   if one in starting or not group.is_passed_over(one, self.clock_ms, grace_ms)]
         return current or available
+
+    def starting_too(self, database: int, members: Sequence[int]) -> set[int]:
+        """Return the other members that have told of no claim yet, if this node has only just started.
+
+        Nodes start together, and the first replica needs time to claim. Until it is met it is demoted, and
+        its claim may arrive through another member before its own older reports."""
+        if self.clock_ms >= self.groups[database].began_ms + self.cluster.silence_ms:
+            return set()
+        told = {member for member, status in self.statuses.items()
+                if database in status.reports and status.reports[database].claim is not None}
+        return set(members) - told - {self.cluster.me}
 
     def claim_if_due(self, group: Group, available: list[int], is_settled: bool) -> None:
         me, claim = self.cluster.me, group.claim or Claim(0, -1)

@@ -31,8 +31,7 @@ class Member:
 
     def replicas(self, database):
         replicas = self.net.replicas
-        return Replicas(replicas, replicas, len(replicas) // 2 + 1, self.is_refilling, self.net.demoted,
-                        self.me in self.net.outlying)
+        return Replicas(replicas, replicas, len(replicas) // 2 + 1, self.is_refilling, self.net.demoted)
 
     def send(self, member, body):
         if member in self.net.members and frozenset((self.me, member)) not in self.net.cuts:
@@ -44,9 +43,8 @@ class Member:
 
 
 class Net:
-    def __init__(self, count=3, sentinels=None, replicas=(0, 1, 2), demoted=(), outlying=()):
+    def __init__(self, count=3, sentinels=None, replicas=(0, 1, 2), demoted=()):
         self.count, self.replicas, self.demoted = count, replicas, demoted
-        self.outlying = outlying
         self.sentinels = range(count) if sentinels is None else sentinels
         self.members, self.frozen, self.cuts, self.now_ms, self.sent = {}, set(), set(), 0, 0
         for number in reversed(range(count)):
@@ -105,12 +103,31 @@ def test_all_name_the_first_replica_although_it_started_last():
     assert net.group(4).claim == Claim(1, 0)
 
 
-@pytest.mark.parametrize("still_demoted, master", [((), 0), ((0, 1), 2)])
-def test_a_standby_waits_for_the_active_site_when_all_start(still_demoted, master):
-    net = Net(demoted=(0, 1), outlying=(2,))
+@pytest.mark.parametrize("demoted, still_demoted, master", [
+    ((0,), (), 0), ((0, 1), (), 0), ((0,), (0,), 1), ((0, 1), (0, 1), 2)])
+def test_the_others_wait_for_the_first_replica_when_all_start(demoted, still_demoted, master):
+    net = Net(demoted=demoted)
     net.demoted = still_demoted
     net.run(FAILOVER_MS)
-    assert net.answers() == [master] * 3
+    assert net.answers() == [master] * 3 and net.group(2).claim.epoch == 1
+
+
+@pytest.mark.parametrize("seed", range(50))
+@pytest.mark.parametrize("count", [3, 5])
+def test_only_the_first_replica_claims_in_whatever_order_the_first_statuses_arrive(count, seed):
+    """Each link keeps its order. A claim can come through a third member before its maker's greeting."""
+    chance, net = random.Random(seed), Net(count, replicas=range(count))
+    net.members = {number: Member(net, number, True) for number in range(count)}
+    for member in net.members.values():
+        member.monitor.update(net.now_ms)
+    while waiting := [member for member in net.awake() if member.inbox]:
+        member = chance.choice(waiting)
+        sender, _ = chance.choice(member.inbox)
+        message = next(message for message in member.inbox if message[0] == sender)
+        member.inbox.remove(message)
+        member.monitor.receive(sender, decoded(message[1]), net.now_ms)
+        member.monitor.update(net.now_ms)
+    assert [net.group(number).claim for number in range(count)] == [Claim(1, 0)] * count
 
 
 def test_a_busy_master_stays_the_master_and_keeps_its_quorum():

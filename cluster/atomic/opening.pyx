@@ -29,6 +29,7 @@ from cluster.versions.row cimport Row
 from cluster.versions.state cimport digest, merge, state_of_head
 from cluster.versions.version cimport Version
 
+from cluster.branches import reached
 from cluster.quorum.failure import refusal
 from cluster.quorum.levels import LOCAL
 from cluster.quorum.outcome import MOVED_ON
@@ -235,6 +236,9 @@ cdef class Opening:
         fetch.suffices = lambda answered: need.met(answered | mine)
         try:
             while fetch.pending and not is_enough():
+                if view.reads_all and view.leader is not None and self.has_moved(plan, fetch):
+                    reached("a move ends a fetch from all replicas")
+                    raise StoreError(MOVED_ON)     # its term is over, and the next attempt asks them anew
                 if fetch.silent_ms() < WATCH_MS:
                     view.execution.note_progress()
                 view.execution.note_wait(FOR_REPLICA, plan.replicas[fetch.pending.bit_length() - 1])
@@ -248,10 +252,14 @@ cdef class Opening:
                 answered and view.leader is None and view.coordinator.roster.is_sloppy(
                     plan, owner_of(prefix[DATABASE_AT]), view.level,
                     view.execution.task.levels.flags & SLOPPY))):
-            if fetch.into is None and view.coordinator.roster.plan_of(prefix).since != plan.since:
-                raise StoreError(MOVED_ON)     # the command's own partition has other replicas now
+            if self.has_moved(plan, fetch):
+                raise StoreError(MOVED_ON)
             raise StoreError(BEING_MENDED if fetch.has_met_damage else TOO_FEW)
         return answered
+
+    def has_moved(self, Plan plan, fetch):
+        """Return whether a Fetch is for the command's own partition, and that has another Plan by now."""
+        return fetch.into is None and self.view.coordinator.roster.plans[plan.partition].since != plan.since
 
     cdef uint32_t to_ask(self, Plan plan) except? 0:
         """Return the replicas whose items the level asks for: all that live, since any of them may have given

@@ -7,6 +7,8 @@ from cluster.quorum.levels import QUORUM
 from resp_kv.routing.execute.plain_writes import Flag, PlainWrite, PlainWriteJob
 from tests.sim.costs.cluster import simulated
 from tests.sim.costs.test_timers import errors_in, fail
+from tests.sim.run import options_of_seed
+from tests.sim.search import marks
 
 pytestmark = pytest.mark.slow
 
@@ -20,6 +22,12 @@ def test_plain_writes_outlast_the_election_that_holds_them_back(dcs):
         cluster.machines[leader].crash(False)
         replies = cluster.load(clients, lambda _: [("SET", "{t}k", "v")], 1000)
         assert set(replies) == {b"OK"}
+
+
+def test_a_read_at_level_all_does_not_fetch_on_for_a_term_that_a_move_has_ended(search):
+    """It kept its key locked for all round trips of that fetch, which renewed the deadlines of the others."""
+    search.reach(lambda seed: options_of_seed("growth", seed, is_distant=True),
+                 marks("a move ends a fetch from all replicas"), 460113659)
 
 
 def test_no_deputy_campaigns_against_a_leader_that_answers():

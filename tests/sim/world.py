@@ -190,9 +190,9 @@ class World:
 
     def run(self):
         """Raises Violation, BrokenInvariant or Hang."""
-        with (no_broken_invariant(), tiny_pages(self.options.segment_items), self.watching(),
-              no_logged_exception(), patch.object(report, "REPORTS_TIMES", False), bounded_cpu_time(),
-              short_patches(self.options.seed % 2 == 1)):
+        with (no_broken_invariant(), tiny_pages(self.options.segment_items, self.options.is_distant),
+              self.watching(), no_logged_exception(), patch.object(report, "REPORTS_TIMES", False),
+              bounded_cpu_time(), short_patches(self.options.seed % 2 == 1)):
             return self.run_phases()
 
     def watching(self):

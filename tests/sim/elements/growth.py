@@ -14,6 +14,7 @@ from tests.sim.clock import stream
 from tests.sim.scenario import draw_options
 
 TURNS = ("queue", "set", "bag", "ranking", "stream", "jobs", "group")
+DISTANT_PARCEL_BYTES = 3200
 
 
 def growth(seed):
@@ -25,8 +26,11 @@ def growth(seed):
 
 
 @contextmanager
-def tiny_pages(segment_items):
-    """0: they stay as they are."""
+def tiny_pages(segment_items, is_distant=False):
+    """0: they stay as they are.
+
+    At a distance each parcel takes a round trip. A fetch of dozens is work that puts deadlines off, which the
+    clients here do not expect. So a collection still fills several parcels there, but no more than that."""
     if not segment_items:
         yield
         return
@@ -34,6 +38,6 @@ def tiny_pages(segment_items):
           patch.object(inventory, "DEAD_ALLOWED", 0),
           patch.multiple(scan, KEYS_AT_ONCE=segment_items, KEYS_PER_STEP=8),
           patch.object(listing, "RECORDS_PER_WALK", 20),
-          patch.object(fetch, "PARCEL_BYTES", 200 * segment_items),
+          patch.object(fetch, "PARCEL_BYTES", DISTANT_PARCEL_BYTES if is_distant else 200 * segment_items),
           patch.object(view, "PACKED_ITEMS_MAX", 2)):
         yield

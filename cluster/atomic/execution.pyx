@@ -109,7 +109,7 @@ cdef class Execution(Proposer):
         end_wait(&self.deadline.waits, self.coordinator.env)
         if not self.has_leader():
             return
-        self.locked = self.locks.acquire(self.keys)
+        self.locked = self.locks.acquire_for(self, self.keys)
         if self.locked:
             if self.keys:
                 self.locks.running[self] = self.partitions()

@@ -6,6 +6,10 @@ its keys one by one. It reserves only keys that sort before the one that it wait
 waits for no key, so there is no deadlock. To reserve at once would let every long command hold up keys that
 it does not use.
 
+Blocked clients are promised their order, so a blocking pop of several keys is never passed: it claims them
+while it waits. A later command of a claimed key stands behind it in its queue, and reserves nothing
+meanwhile. A claim does not hold up an earlier command, so it causes no deadlock either.
+
 An attempt of another node's command cannot wait beyond its cut-off (requests/remote.pyx). At the end of a
 long queue, the next one would fail in the same way, while this node's own commands were served. So it counts
 as having arrived one time-out earlier.
@@ -28,9 +32,14 @@ cdef class Waiter:
     cdef tuple rank                        # the time and the number of its arrival
     cdef int passes                        # how often its turn came while another of its keys was in use
     cdef dict reserved
+    cdef object key                        # in whose queue it stands, or None when it has left
 
     def __init__(self, execution, tuple rank):
         self.execution, self.rank, self.reserved = execution, rank, {}
+
+    cdef dict take_reserved(self):
+        reserved, self.reserved = self.reserved, {}
+        return reserved
 
 
 cdef class Locks:
@@ -42,7 +51,7 @@ cdef class Locks:
     def __init__(self, env, shared_reads=None):
         self.env, self.shared_reads = env, shared_reads
         self.queues, self.running, self.working = {}, {}, set()
-        self.distant_turns = {}
+        self.distant_turns, self.claims = {}, {}
         self.mark_waits = MarkWaits(env)
 
     @property
@@ -64,6 +73,13 @@ cdef class Locks:
                     return False
         self.latest = keys
         return True
+
+    cpdef bint acquire_for(self, execution, dict keys) except -1:
+        """Lock all keys, or return False if one of them is in use or claimed by an earlier command."""
+        if self.claims and execution is not self.resumed and (
+                self.claimant_before(self.next_rank(execution), keys) is not None):
+            return False
+        return self.acquire(keys)
 
     cdef bint are_held(self, dict keys) except -1:
         """Return whether all of these keys are locked."""
@@ -89,14 +105,48 @@ cdef class Locks:
         wait."""
         if self.waiting >= WAITERS_MAX:
             return False
+        cdef Waiter waiter = Waiter(execution, self.next_rank(execution))
         self.waiting += 1
         self.arrivals += 1
-        rank = self.env.monotonic_ms - execution.task.waited_ms, self.arrivals
-        self.enqueue(Waiter(execution, rank), next(filter(self.held.__contains__, execution.keys)))
+        key = next(filter(self.held.__contains__, execution.keys), None)
+        if key is None:
+            key = (<Waiter?>self.claimant_before(waiter.rank, execution.keys)).key
+        self.enqueue(waiter, key)
+        if execution.task.claims_keys:
+            for key in execution.keys:
+                heappush(self.claims.setdefault(key, []), (waiter.rank, waiter))
         self.set_timer()
         return True
 
+    def next_rank(self, execution):
+        return self.env.monotonic_ms - execution.task.waited_ms, self.arrivals + 1
+
+    def claimant_before(self, tuple rank, dict keys):
+        """Return an earlier Waiter that claims one of these keys and waits for a key in use, or None."""
+        cdef Waiter claimant
+        self.drop_ended_claims(keys)
+        for key in keys:
+            if key in self.claims:
+                _, claimant = self.claims[key][0]
+                if claimant.rank < rank and claimant.key in self.queues:
+                    reached("a command waits behind a claim")
+                    return claimant
+        return None
+
+    def drop_ended_claims(self, keys):
+        """Afterwards the first claim of each of these keys is that of a command that still waits."""
+        cdef Waiter claimant
+        for key in keys:
+            while key in self.claims:
+                _, claimant = self.claims[key][0]
+                if claimant.key is not None and claimant.execution.task is not None:
+                    break
+                heappop(self.claims[key])
+                if not self.claims[key]:
+                    del self.claims[key]
+
     def enqueue(self, Waiter waiter, key):
+        waiter.key = key
         if self.queues[key] is None:
             self.queues[key] = []
         heappush(self.queues[key], (waiter.rank, waiter))
@@ -166,9 +216,7 @@ cdef class Locks:
     def hand_on(self, dict keys):
         """Free keys that are in `queues`. The earliest waiter of all of them has the next turn."""
         cdef list turns = [], queue
-        for key in keys:
-            if queue := self.queues.pop(key):
-                heappush(turns, (queue[0][0], key, queue))
+        self.add_turns(turns, keys)
         while turns:
             _, key, queue = heappop(turns)
             self.enter_latest()
@@ -180,14 +228,26 @@ cdef class Locks:
             _, waiter = heappop(queue)
             if queue:
                 heappush(turns, (queue[0][0], key, queue))
-            self.take_turn(waiter)
+            self.take_turn(waiter, turns)
 
-    def take_turn(self, Waiter waiter):
-        """The key that it has waited for is free."""
+    def add_turns(self, list turns, dict keys):
+        """Free keys, and put their queues into a heap of (first rank, key, queue)."""
+        for key in keys:
+            if queue := self.queues.pop(key):
+                heappush(turns, (queue[0][0], key, queue))
+
+    def take_turn(self, Waiter waiter, list turns):
+        """The key that it has waited for is free. Keys that it stops reserving join the `turns` under way."""
+        cdef Waiter claimant
         execution = waiter.execution
         if execution.task is None:
-            self.waiting -= 1
-            self.release_reserved(waiter)
+            self.leave(waiter)
+            self.add_turns(turns, waiter.take_reserved())
+            return
+        claimant = self.claimant_before(waiter.rank, execution.keys) if self.claims else None
+        if claimant is not None:
+            self.enqueue(waiter, claimant.key)
+            self.add_turns(turns, waiter.take_reserved())
             return
         used = min([key for key in execution.keys if key in self.queues and key not in waiter.reserved],
                    default=None)
@@ -195,10 +255,18 @@ cdef class Locks:
             self.pass_over(waiter, used)
         elif waiter.reserved:
             self.enqueue(waiter, next(iter(waiter.reserved)))
-            self.release_reserved(waiter)
+            self.add_turns(turns, waiter.take_reserved())
         else:
-            self.waiting -= 1
+            self.leave(waiter)
+            self.resumed = execution
             execution.resume()
+            self.resumed = None
+
+    def leave(self, Waiter waiter):
+        self.waiting -= 1
+        waiter.key = None
+        if self.claims:
+            self.drop_ended_claims(waiter.execution.keys)
 
     def pass_over(self, Waiter waiter, used):
         """Let it wait for the least of its keys that others use."""
@@ -212,5 +280,4 @@ cdef class Locks:
 
     def release_reserved(self, Waiter waiter):
         if waiter.reserved:
-            reserved, waiter.reserved = waiter.reserved, {}
-            self.hand_on(reserved)
+            self.hand_on(waiter.take_reserved())

@@ -25,6 +25,7 @@ cdef class Task(Sink):
     deadline        that of its command
     waited_ms       for so long it counts as having waited for its keys already, in earlier attempts
     leader          this node's Leader of the commit log that it goes through, or None (CommitLogs.leader_for)
+    claims_keys     while it waits for one of its keys, later commands do not get the others (locks.pyx)
     gathers         it is a dry run, to which large collections look empty
     is_impatient    it fails at once where others use one of its keys, unless it names only that one
     is_noted        it is a blocking pop, which may have to be undone: `before_write` is to be called

@@ -372,6 +372,7 @@ cdef class RoutedJob(Task):
                 self.reads = [*self.reads, *self.receipts.values()]
         self.runs_script = job.may_run_script()
         self.gathers = type(job) is not Job and job.gathers
+        self.claims_keys = type(job) is not Job and job.claims_keys
         self.is_impatient, self.is_noted = job.of_many or spans, job.taker is not NOBODY
         self.reads_committed = self.is_noted or (job.row is not None and job.row.name == "kv.hpurge")
         if self.coordinator.roster.farthest_ms and leader is not None and (

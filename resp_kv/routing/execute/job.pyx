@@ -50,6 +50,7 @@ cdef class Job:
 
     context_class = CommandContext
     gathers = False
+    claims_keys = False                    # see Task
 
     def __init__(self, row, args, db, resp, home, job_levels):
         self.begin(row, args, db, resp, home, job_levels)

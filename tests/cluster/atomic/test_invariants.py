@@ -96,7 +96,8 @@ def test_a_store_error_of_the_next_command_neither_denies_nor_repeats_a_proposal
     """The next command begins within the commit of this one, as soon as the keys are free."""
     pending, execution = held_command(nodes, "READ ALL", "R")
     resume = Mock(side_effect=error("IOERR of the next command"))
-    nodes[0].locks.wait(Mock(keys=execution.keys, task=Mock(waited_ms=0), resume=resume))
+    nodes[0].locks.wait(Mock(keys=execution.keys, resume=resume,
+                             task=Mock(waited_ms=0, claims_keys=False)))
     with suppress(StoreError):
         nodes.deliver_late(nodes.lost)
     assert resume.called and str(nodes.finish(pending)).startswith("ERR internal error")

@@ -11,13 +11,13 @@ from cluster.atomic.locks import PASSES_MAX, WAITERS_MAX, Locks
 class Command:
     """Takes its locks as an Execution does, and keeps them until it is ended."""
 
-    def __init__(self, locks, keys, waited_ms=0):
+    def __init__(self, locks, keys, waited_ms=0, claims_keys=False):
         self.locks, self.keys, self.is_locked = locks, dict.fromkeys(keys), False
-        self.task = SimpleNamespace(waited_ms=waited_ms)
+        self.task = SimpleNamespace(waited_ms=waited_ms, claims_keys=claims_keys)
         self.resume()
 
     def resume(self):
-        self.is_locked = self.locks.acquire(self.keys)
+        self.is_locked = self.locks.acquire_for(self, self.keys)
         if self.is_locked:
             self.locks.running[self] = ()
         else:
@@ -136,13 +136,56 @@ def test_a_command_that_gives_up_frees_what_it_has_reserved(locks):
     assert holders["a"].is_locked
 
 
+def test_a_command_that_claims_its_keys_is_not_passed(locks):
+    holder, both = Command(locks, "b"), Command(locks, "ab", claims_keys=True)
+    later, other = Command(locks, "a"), Command(locks, "c")
+    assert other.is_locked and not later.is_locked
+    holder.end()
+    assert both.is_locked and not later.is_locked
+    both.end()
+    assert later.is_locked and locks.claims == {}
+
+
+def test_a_claim_does_not_hold_up_an_earlier_command(locks):
+    Command(locks, "b")
+    Command(locks, "ab", claims_keys=True)
+    assert Command(locks, "a", waited_ms=1).is_locked
+
+
+def test_a_claim_ends_with_its_command(locks):
+    Command(locks, "b")
+    Command(locks, "ab", claims_keys=True).end()
+    assert Command(locks, "a").is_locked
+
+
 @pytest.mark.parametrize("seed", range(20))
-def test_no_deadlock_no_shared_key_and_no_long_wait(locks, seed):
-    """Twelve clients send commands of one to three keys, and some give up."""
+def test_no_later_command_gets_a_claimed_key(locks, seed):
+    draw, commands = random.Random(seed), []
+    for _ in range(1000):
+        while len(commands) < 12:
+            keys = draw.sample("abcde", draw.randint(1, 3))
+            commands.append(Command(locks, keys, claims_keys=draw.random() < 0.3))
+        for place, earlier in enumerate(commands):
+            if earlier.task.claims_keys and not earlier.is_locked:
+                assert not any(later.is_locked and later.keys.keys() & earlier.keys
+                               for later in commands[place + 1:])
+        ending = draw.choice([command for command in commands if command.is_locked])
+        commands.remove(ending)
+        ending.end()
+
+
+@pytest.mark.parametrize("claiming_share", [0, 0.3])
+@pytest.mark.parametrize("seed", range(20))
+def test_no_deadlock_no_shared_key_and_no_long_wait(env, locks, seed, claiming_share):
+    """Twelve clients send commands of one to three keys, and some give up. Beside claims, some count as
+    having arrived earlier."""
     draw = random.Random(seed)
 
     def new(step):
-        return Command(locks, draw.sample("abcde", draw.randint(1, 3))), step
+        env.monotonic_ms = step
+        keys = draw.sample("abcde", draw.randint(1, 3))
+        waited_ms = draw.choice([0, 0, 5]) if claiming_share else 0
+        return Command(locks, keys, waited_ms, draw.random() < claiming_share), step
 
     clients = [new(0) for _ in range(12)]
     for step in range(2000):
@@ -156,4 +199,4 @@ def test_no_deadlock_no_shared_key_and_no_long_wait(locks, seed):
         clients[ending] = new(step)
     while locks.running:
         next(iter(locks.running)).end()
-    assert locks.held == {} and locks.waiting == 0
+    assert locks.held == locks.claims == {} and locks.waiting == 0

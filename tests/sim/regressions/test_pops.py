@@ -1,5 +1,6 @@
 """Rare turns of blocking pops, each of which has once lost or repeated an element."""
 
+from dataclasses import replace
 from functools import partial
 
 import pytest
@@ -8,7 +9,8 @@ from cluster.timing import timers
 from resp_kv.routing.blocking.at_leader import jobs
 from resp_kv.routing.blocking.at_leader.leader_queues import LeaderQueues
 from resp_kv.routing.blocking.pending_pops import PendingPops, State
-from tests.sim.search import calls
+from tests.sim.search import calls, marks
+from tests.sim.waiting.local_pushes import local_pushes
 from tests.sim.waiting.scenario import waiting
 
 pytestmark = pytest.mark.slow
@@ -57,3 +59,8 @@ def test_a_pop_is_put_back_although_its_leader_has_lost_power_and_the_followers_
         return not all(map(pops.roster.is_alive, pops.roster.plan_for(pop.key).replicas))
 
     search.reach(waiting, calls(PendingPops, "store", has_lost_a_replica), 91000026)
+
+
+def test_a_pop_of_two_busy_lists_is_not_overtaken_by_pops_of_one(search):
+    search.reach(lambda seed: replace(local_pushes(seed), markers=True),
+                 marks("a command waits behind a claim"), 460117018)

@@ -65,6 +65,7 @@ class WaitJob(Job):
         self.stored, self.queued = [stored_key(database, name) for name in names or [b""]], []
         self.is_transaction = True
         self.needs_log = self.command is None or self.command.is_write
+        self.claims_keys = self.command is not None and self.command.is_write and len(self.stored) > 1
 
     @classmethod
     def about(cls, router: Any, operation: Operation, ticket: Ticket, key: bytes,

@@ -6,6 +6,7 @@ import threading
 import pytest
 import redis
 
+from resp_kv.shell.sockets.closing import SOCKETS_MAX
 from tests.e2e.certificates import needs_openssl
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.server import eventually
@@ -16,6 +17,7 @@ pytestmark = pytest.mark.slow
 
 MIB = 1 << 20
 VALUE = os.urandom(10_000)
+UNDELIVERED_BYTES = 240_000          # more than a socket receives unread, and less than its sender's takes
 
 
 def spools_of(node):
@@ -120,3 +122,37 @@ def test_a_client_that_is_being_closed_may_finish_sending(make_node):
     sender.start()
     sender.join(60)
     assert not sender.is_alive() and len(link.reply()) > 15 * MIB
+
+
+def closed_with_a_reply_under_way(node, client):
+    """Return a link that the server has closed, while its kernel still has the end of the last reply."""
+    link = node.link()
+    client_id = str(link.value(b"CLIENT", b"ID"))
+    link.socket.sendall(encoded([b"GET", b"large"]) + b"*x\r\n")
+    eventually(lambda: not client.client_list(client_id=[client_id]))
+    return link
+
+
+def test_a_client_that_sends_after_it_was_closed_gets_its_last_replies(make_node):
+    node = make_node()
+    client = node.client()
+    client.set("large", bytes(UNDELIVERED_BYTES))
+    link = closed_with_a_reply_under_way(node, client)
+    link.send([[b"PING"]])
+    assert len(link.reply()) > UNDELIVERED_BYTES
+    assert link.reply().startswith(b"-ERR Protocol error") and link.stream.read() == b""
+
+
+def test_closed_clients_that_never_read_keep_few_descriptors_and_not_for_long(make_node):
+    def descriptors():
+        return len(os.listdir(f"/proc/{node.process.pid}/fd"))
+
+    node = make_node()
+    client = node.client()
+    client.set("large", bytes(UNDELIVERED_BYTES))
+    before = descriptors()
+    links = [closed_with_a_reply_under_way(node, client) for _ in range(3 * SOCKETS_MAX)]
+    assert descriptors() < before + 2 * SOCKETS_MAX
+    eventually(lambda: descriptors() < before + SOCKETS_MAX // 2)
+    for link in links:
+        link.close()

@@ -19,7 +19,7 @@ cdef enum:
 
 cdef class Driver(Links):
     cdef readonly dict connections
-    cdef readonly object listeners, upkeep
+    cdef readonly object listeners, upkeep, closing_sockets
     cdef readonly Brake brake
     cdef CommandIndex index
     cdef UnsentCommands unsent

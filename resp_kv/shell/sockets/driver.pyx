@@ -24,7 +24,8 @@ Connections that wait (connection.pxd, Wait) stand in one list per reason until 
 for has happened; while one waits, its socket is not read, so TCP holds the sender back. There is one
 exception: a client whose replies are not read (WAIT_OUTPUT) may be one that sends a whole pipeline
 before it reads. Its commands wait, and are taken in up to client-query-buffer-limit. For the same
-reason the input of a connection that is closing is read and dropped until its last reply has left.
+reason the input of a connection that is closing is read and dropped until its last reply has left, and
+then until the client has it (closing.py).
 """
 
 import logging
@@ -47,7 +48,7 @@ from resp_kv.resp.parser cimport Parser
 from resp_kv.routing.pipeline.pipeline cimport Pipeline
 from resp_kv.shell.sockets.alarm cimport open_alarm, set_alarm
 from resp_kv.shell.sockets.epoll cimport (
-    EPOLL_CLOEXEC, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, epoll_create1, epoll_wait,
+    EPOLL_CLOEXEC, EPOLL_CTL_DEL, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, epoll_create1, epoll_ctl, epoll_wait,
 )
 from resp_kv.shell.sockets.link cimport Link
 from resp_kv.shell.sockets.links cimport READ_BYTES
@@ -56,6 +57,7 @@ from resp_kv.shell.sockets.tls cimport accepted
 from resp_kv.shell.storage.store cimport EngineStore
 
 from resp_kv.shell.periodic import Sleepers
+from resp_kv.shell.sockets.closing import ClosingSockets
 from resp_kv.shell.sockets.listeners import Listeners
 from resp_kv.shell.sockets.upkeep import Upkeep
 
@@ -110,6 +112,7 @@ cdef class Driver(Links):
         self.unsent = node.slow_calls.unsent = UnsentCommands(node.slow_calls)
         self.listeners = Listeners(self, node, loop)
         self.upkeep = Upkeep(node, self.close)
+        self.closing_sockets = ClosingSockets(loop)
         self.use_sleepers(Sleepers(loop))
         self.brake = Brake(store, loop, self.resume_writers)
         self.touched, self.unhurried = [], []
@@ -508,7 +511,7 @@ cdef class Driver(Links):
         if left == SOME_LEFT:
             return self.wait_for_socket(connection)
         if connection.closing:
-            return self.close(connection) if connection.replies.count == 0 else 0
+            return self.close_after_replies(connection) if connection.replies.count == 0 else 0
         if not connection.waiting:
             return self.arm(connection, EPOLLIN)
         self.arm(connection, EPOLLIN if connection.reads_ahead() else stream.armed & EPOLLIN)
@@ -552,6 +555,17 @@ cdef class Driver(Links):
         if connection.pipeline is not None:
             connection.pipeline.close()
         connection.stream.close()
+        return 0
+
+    def close_after_replies(self, Connection connection):
+        """End a connection whose last reply is with the kernel."""
+        cdef Stream stream = connection.stream
+        kept = self.closing_sockets.duplicate(stream.fd) if drops_input(connection) else None
+        if kept is None:
+            return self.close(connection)
+        epoll_ctl(self.epoll_fd, EPOLL_CTL_DEL, stream.fd, NULL)   # a duplicate would keep it in the set
+        self.close(connection)
+        self.closing_sockets.finish(kept)
         return 0
 
     def give_up(self, connection):

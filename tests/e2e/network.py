@@ -9,6 +9,10 @@ hardware address that nobody has, so that frames vanish on the bridge. No reset 
 the sender, as with a pulled cable, and each direction of each pair can be cut by itself. That needs
 `ip` alone, no packet filter and no traffic control, whose kernel modules are often missing.
 
+No device of the root namespace gets an address: the clients' one is a local route. Chromium aborts the
+connections that it is opening whenever an address of the machine comes or goes, and tests of the console
+run beside these.
+
 Needs root and the right to make namespaces: `why_not()` says what is in the way, in words for a skip.
 """
 
@@ -35,8 +39,10 @@ class Network:
     def __enter__(self):
         try:
             ip("link", "add", self.bridge, "type", "bridge")
-            ip("addr", "add", f"{self.subnet}.254/24", "dev", self.bridge)
+            omit_ipv6_address(self.bridge)
             ip("link", "set", self.bridge, "address", hardware(CLIENTS), "up")
+            ip("route", "add", "local", self.address(CLIENTS), "dev", self.bridge)
+            ip("route", "add", f"{self.subnet}.0/24", "dev", self.bridge, "src", self.address(CLIENTS))
             for place in range(self.count):
                 self.add(place)
             for sender, receiver in self.pairs(range(CLIENTS, self.count)):
@@ -60,6 +66,7 @@ class Network:
         name, outer = self.namespace(place), self.outer(place)
         ip("netns", "add", name)
         ip("link", "add", outer, "type", "veth", "peer", "name", "eth0", "netns", name)
+        omit_ipv6_address(outer)
         ip("link", "set", outer, "master", self.bridge, "up")
         ip("-n", name, "link", "set", "lo", "up")
         ip("-n", name, "link", "set", "eth0", "address", hardware(place))
@@ -131,7 +138,13 @@ def hardware(place):
 
 def ip(*words):
     path = shutil.which("ip") or "/usr/sbin/ip"
-    subprocess.run([path, *words], check=True, capture_output=True, text=True)
+    return subprocess.run([path, *words], check=True, capture_output=True, text=True).stdout
+
+
+def omit_ipv6_address(device):
+    """Keep a device that is still down from getting a link-local address, where the kernel has IPv6."""
+    if os.path.exists(f"/proc/sys/net/ipv6/conf/{device}"):
+        ip("link", "set", device, "addrgenmode", "none")
 
 
 def free_subnet():

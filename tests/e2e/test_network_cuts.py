@@ -19,7 +19,7 @@ import redis
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted, seen_by
 from tests.e2e.conftest import in_databases
 from tests.e2e.load import Load
-from tests.e2e.network import Network, why_not
+from tests.e2e.network import Network, ip, why_not
 from tests.e2e.server import eventually
 from tests.e2e.test_cluster_failures import master_key
 
@@ -252,3 +252,10 @@ def keys_within(cluster, side):
     for key in (b"%d:%d" % (side[0], count) for count in itertools.count()):
         if addresses & {row[b"address"] for row in client.execute_command("KV.WHERE", key)[b"replicas"]}:
             yield key
+
+
+def test_a_network_gives_this_machine_no_address():
+    """Or a browser in another test would lose its requests."""
+    with Network(1) as network:
+        for device in network.bridge, network.outer(0):
+            assert "inet" not in ip("addr", "show", "dev", device)

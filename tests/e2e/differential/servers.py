@@ -100,8 +100,18 @@ class ThreeNodes(OurServer):
     def begin(self, episode):
         super().begin(episode)
         self.leaders = {}
+        self.missed_names = {link: [] for link in self.links}
 
     def link_for(self, step):
+        """Three links stand for one client, so each first gets the names that the others were given."""
+        link = self.chosen_link(step)
+        link.ask_all(self.missed_names[link])
+        names = [words for words in step if [word.lower() for word in words[:2]] == [b"client", b"setname"]]
+        self.missed_names = {other: [] if other is link else missed + names
+                             for other, missed in self.missed_names.items()}
+        return link
+
+    def chosen_link(self, step):
         """Return the link to the leader of the step's first key, or to one of its followers."""
         if not self.setting.is_whole and any(name_of(words) in LISTING for words in step):
             self.catch_up()

@@ -16,7 +16,7 @@ import pytest
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.commands.table import row_of
 from tests.e2e.differential.comparison import Comparison
-from tests.e2e.differential.episodes import ROWS, SETTINGS, Episode
+from tests.e2e.differential.episodes import ROWS, SETTINGS, Episode, Setting
 from tests.e2e.differential.exceptions import NOT_GENERATED
 from tests.e2e.differential.other_commands import AllCommands
 from tests.e2e.differential.servers import NO_REDIS, REDIS, running
@@ -66,6 +66,13 @@ def test_replies_are_the_same(servers, episodes, setting):
             pytest.fail(report, pytrace=False)
     assert cluster.counter("lease_reads") > lease_reads or not setting.has_leases
     assert cluster.counter("cache_misses") > disk_reads or not setting.is_cold
+
+
+def test_the_name_of_a_client_is_the_same_at_whichever_node_a_step_runs(servers):
+    episode = Episode(SEED, SETTINGS.index(Setting(False, True, False, False)))
+    episode.steps = [[[b"PEXPIRETIME", b"key"], [b"client", b"SETNAME", b"name"]], [[b"CLIENT", b"GETNAME"]]]
+    assert Comparison(servers).check(episode) is None
+    assert len({servers[-1].link_for(step) for step in episode.steps}) == 2
 
 
 def test_a_difference_is_found_and_shrunk(servers):

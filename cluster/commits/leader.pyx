@@ -266,6 +266,8 @@ cdef class Leader:
             if entry.phase != CHOSEN or entry.head.index != self.complete + 1:
                 self.env.halt(f"entry {entry.head.index} of log {self.log.group} completes in phase "
                               f"{<int>entry.phase}, after entry {self.complete}")
+            if self.is_recovering:
+                self.writes.replica.note_recovered([change.key for change in entry.changes])
             entry.phase, self.complete, self.is_recovering = COMPLETE, entry.head.index, False
             self.unstage(entry)
             self.check_drained()

@@ -6,9 +6,12 @@ either. The open parts of transactions across slots are always noted, so that no
 """
 
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, WHOLE, is_item_database
+from cluster.storage.flush_records cimport is_flush_key
 from cluster.storage.hidden_keys cimport held_weight, is_part_key
 from cluster.versions.expiry cimport deadline_or_never, has_expiry
 from cluster.versions.row cimport LOG_ACTOR, is_held
+
+from cluster.branches import reached
 
 EVERYTHING = b""
 UNANNOUNCED = 0, 0
@@ -31,8 +34,7 @@ cdef class ChangedKeys:
             return 0
         if self.heeds[<uint8_t>key[BUCKET_AT]] and key[:key_bytes] in self.heeded:
             self.changed[key[:key_bytes]] = row.hlc, bool(row.tombstone)
-        if self.touched is not None and <uint8_t>key[0] < SLOTS >> 8 and (
-                not is_item_database(<uint8_t>key[DATABASE_AT]) and <uint8_t>key[DATABASE_AT] != RECEIPTS):
+        if self.touched is not None and is_clients_key(key):
             stored = key[:key_bytes]
             if self.touched.get(stored) is not UNANNOUNCED:
                 self.touched[stored] = note_of(key, row)
@@ -89,6 +91,25 @@ cdef class ChangedKeys:
         """What was just merged into a stored key came from no commit log, even if the greatest dot did."""
         if key in self.touched:
             self.touched[key] = UNANNOUNCED
+
+    def note_recovered(self, list keys):
+        """This node has committed writes of these stored keys, which it found in the log of a former leader.
+        In a whole database their notes may be older than a read that did not see them, and would be
+        ignored."""
+        cdef bytes key
+        if self.touched is None:
+            return
+        for key in keys:
+            if is_flush_key(key, len(key)):
+                self.touch_everything()
+            elif is_clients_key(key) and <uint8_t>key[DATABASE_AT] >= WHOLE:
+                reached("a recovered write is reported to tracking clients")
+                self.touched[key] = UNANNOUNCED
+
+
+cdef inline bint is_clients_key(const char* key) noexcept:
+    return <uint8_t>key[0] < SLOTS >> 8 and (
+        not is_item_database(<uint8_t>key[DATABASE_AT]) and <uint8_t>key[DATABASE_AT] != RECEIPTS)
 
 
 cdef int note_part(dict open_parts, bytes key, const Row* row) except -1:

@@ -14,6 +14,7 @@ stored. A note that no announcement covers in time takes the place of one. Notes
 
 Writes from before a node began to listen were announced to nobody, though their notes may still come. In a
 whole database every later read sees them, so notes up to its leader's clock at that moment are covered.
+An entry that a later leader recovers may have been unseen, so that leader's notes of it count at once.
 
 Nobody knows what a broken or full connection has dropped, so all keys count as changed when a connection of
 either direction breaks, and again when it returns.

@@ -1,5 +1,7 @@
 """Faults of the product that showed only with distant data centres among other faults."""
 
+from dataclasses import replace
+
 import pytest
 
 from cluster.placement.keys import stored_key
@@ -108,3 +110,8 @@ def test_an_old_write_in_doubt_takes_effect_once(dcs, version, is_seen, is_decid
         node.deliver(node.router.run, job, lambda _, error: errors.append(error))
         cluster.wait_until(lambda: errors)
         assert (errors == [None], client.call("GET", "k")) == (is_decided, value)
+
+
+def test_a_client_is_told_of_a_write_from_before_it_tracked_that_a_later_leader_commits(search):
+    search.reach(lambda seed: replace(options_of_seed("distant", seed), markers=True),
+                 marks("a recovered write is reported to tracking clients"), 866000059)

@@ -14,7 +14,7 @@ each key in a spread database. Its consecutive commands in a whole database shar
 
 Clients that share a batch must not harm each other, and neither must partitions. A shared batch waits for no
 key. If it fails as a whole without having done anything, its commands go again: by partition, then by client,
-then one by one.
+then one by one. Those get their replies together, so they share one Deadline once they have met a fault.
 """
 
 import logging
@@ -43,7 +43,8 @@ from resp_kv.routing.pipeline.slow_replies cimport (
     all_waits, charge_log_write, felt_usec, keep_quick, may_be_held_up, own_usec, was_slow)
 from resp_kv.routing.route cimport PLAIN_WRITE, kind_of_job
 
-from cluster.quorum.failure import Cause, as_failure, with_remark
+from cluster.branches import reached
+from cluster.quorum.failure import Cause, as_failure, refusal, with_remark
 from cluster.quorum.outcome import of_level
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import decoded_commands, elements_of
@@ -51,6 +52,7 @@ from resp_kv.routing.execute.batch_job import WRITES_TOO_MUCH
 from resp_kv.routing.pipeline.failures import commands_in, count_failures
 
 log = logging.getLogger(__name__)
+NOT_TRIED = refusal("TIMEOUT earlier commands of this connection have waited too long for their replicas")
 cdef bytes MULTI_LINE = b"*2\r\n$5\r\nmulti\r\n"       # how the first line of a transaction begins
 
 # A batch takes other clients up to half of the first two limits, so that a pipeline is seldom cut in two.
@@ -359,6 +361,7 @@ cdef class Batch:
                 continue
             part.separate()
             part.singles, part.outcomes = list(part.divided(list(range(len(part.replies)))).values()), []
+            part.deadline = self.deadline if error.is_transient else None
             part.send_next()
         return True
 
@@ -425,17 +428,38 @@ cdef class Batch:
         return parts
 
     def send_next(self):
+        """`deadline` is None until the batch or one of its commands has met a fault."""
         cdef Batch single = self.singles[len(self.outcomes)]
+        if self.deadline is not None:
+            single.deadline = self.deadline.for_part(self.roster)
         single.launch(self.one_ended)
 
     def one_ended(self, reply, error):
         """Replies free their keys, so they are handed out when the last command has ended."""
+        cdef Batch single = self.singles[len(self.outcomes)]
         self.outcomes.append((reply, error))
+        if error is not None and as_failure(error).is_transient:
+            self.deadline = self.deadline or single.deadline
+            if not single.has_time():
+                self.refuse_untried()
         if len(self.outcomes) < len(self.singles):
             self.send_next()
             return
         for single, outcome in zip(self.singles, self.outcomes):
             single.ended(*outcome)
+
+    def has_time(self):
+        """Return whether its Deadline leaves time for another attempt."""
+        key = first_of((<PendingReply>self.replies[0]).keys)
+        return self.deadline.may_begin(self.roster, self.roster.plan_for(key))
+
+    def refuse_untried(self):
+        cdef Batch single
+        for single in self.singles[len(self.outcomes):]:
+            reached("the rest of a divided batch is refused")
+            single.whole_text()            # as `launch` would: the slow log reads `final_text`
+            single.deadline = self.deadline
+            self.outcomes.append((None, NOT_TRIED))
 
 
 cdef bint may_join(Job job) except -1:

@@ -20,6 +20,7 @@ from tests.sim.failover.scenario import failover
 from tests.sim.fixed import late_increment
 from tests.sim.history import NO, OK
 from tests.sim.named import SCENARIOS
+from tests.sim.run import options_of_seed
 from tests.sim.scenario import draw_options
 from tests.sim.scripted import ScriptedWorld
 from tests.sim.search import calls, marks, reaching, shows
@@ -166,3 +167,8 @@ def test_a_hash_with_a_counter_keeps_its_fields_when_it_becomes_large(search, fi
 
     search.reach(partial(draw_options, modes=("bag",), annotating=0.0, segment_items=16, operations=30),
                  shows(is_read_at_one_when_large), first)
+
+
+def test_a_pipeline_that_goes_again_one_by_one_does_not_time_out_once_for_each_command(search):
+    search.reach(lambda seed: replace(options_of_seed("elements", seed), markers=True),
+                 marks("the rest of a divided batch is refused"), 866001596)

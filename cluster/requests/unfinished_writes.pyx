@@ -50,7 +50,7 @@ cdef bint waits_for_writer(Reads reads, Read request) except -1:
     if not is_for_client(request) or not may_be_unfinished(reads, request):
         return False
     cdef int writer = member_of(roster, request.actor)
-    if writer < 0 or not may_wait_for(request, writer):
+    if writer < 0 or not (may_wait_for(request, writer) or is_superseded_here(reads, request)):
         return False
     wait = WriterWait(reads, request.id)
     if writer == roster.me:
@@ -100,14 +100,27 @@ cdef bint may_wait_for(Read request, int writer) except -1:
 cdef bint has_arrived_here(Reads reads, Read request) except -1:
     """Return whether this node's replica has got the version while the other answers were on their way."""
     cdef Row row
+    return read_here_again(reads, request, &row) and row.hlc == request.hlc and row.actor == request.actor
+
+
+cdef bint is_superseded_here(Reads reads, Read request) except -1:
+    """Return whether this node's replica has got a newer version instead. It turns the write down, so a new
+    stamp is likely, and any writer is worth the wait."""
+    cdef Row row
+    if not read_here_again(reads, request, &row) or (row.hlc, row.actor) <= (request.hlc, request.actor):
+        return False
+    reached("a read has found a write that its own replica turns down")
+    return True
+
+
+cdef bint read_here_again(Reads reads, Read request, Row* row) except -1:
+    """Return False unless this node's replica had answered with something older, and has a version now."""
     if request.plan.mine < 0 or not request.stale >> request.plan.mine & 1:
         return False
     try:
-        if reads.replica.read(request.key, <uint32_t>len(request.key), &row) != FOUND:
-            return False
+        return reads.replica.read(request.key, <uint32_t>len(request.key), row) == FOUND
     except StoreError:
         return False
-    return row.hlc == request.hlc and row.actor == request.actor
 
 
 cdef int member_of(Roster roster, uint64_t actor) except -2:

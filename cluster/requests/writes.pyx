@@ -385,8 +385,8 @@ cdef class Writes(Course):
             return self.follow_command(request, ack.newest_hlc)
         if ack.named:
             hold_ack(request, position, ack.named, ack.lease_left_ms)
-        if ack.flags & AT_HOLDER and request.level == QUORUM and request.changes is None and not tally.older:
-            request.expose(FINAL)
+        if ack.flags & AT_HOLDER and request.level == QUORUM and request.changes is None:
+            make_final(request)
         if (request.taken_by & bit or request.owner == LOGGED_STAMP) and status in (SUPERSEDED, BESIDE):
             status = APPLIED               # something newer has come since
         elif status == SUPERSEDED and (request.exposure == FINAL or is_followed(self, request, &ack)):
@@ -494,6 +494,20 @@ cdef class Writes(Course):
         if missed or request.tally.hinted:
             self.leases.gaps.note(request.plan.partition)
         return self.fallbacks.keep_for(request, missed) if missed else 0
+
+
+cdef int make_final(Write request) except -1:
+    """The lease holder has taken the write, so whatever other replicas have instead has followed it. That
+    also holds for those that were heard first."""
+    cdef Tally tally = request.tally
+    if tally.older:
+        if request.state != STORING:
+            return 0
+        reached("the holder takes a write that others have turned down")
+        tally.take(tally.older)
+        tally.older = request.beat = 0
+    request.expose(FINAL)
+    return 0
 
 
 cdef inline bint is_sloppy(Roster roster, Write request) except -1:

@@ -177,3 +177,8 @@ def test_a_pipeline_that_goes_again_one_by_one_does_not_time_out_once_for_each_c
 def test_a_read_waits_for_a_writer_without_a_copy_whose_write_its_own_replica_turns_down(search):
     search.reach(lambda seed: replace(options_of_seed("hedged", seed), markers=True),
                  marks("a read has found a write that its own replica turns down"), 866001759)
+
+
+def test_a_set_keeps_its_stamp_though_replicas_turn_it_down_before_the_lease_holder_is_heard(search):
+    search.reach(lambda seed: replace(options_of_seed("contended", seed), markers=True),
+                 marks("the holder takes a write that others have turned down"), 866003017)

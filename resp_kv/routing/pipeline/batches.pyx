@@ -457,7 +457,6 @@ cdef class Batch:
         cdef Batch single
         for single in self.singles[len(self.outcomes):]:
             reached("the rest of a divided batch is refused")
-            single.whole_text()            # as `launch` would: the slow log reads `final_text`
             single.deadline = self.deadline
             self.outcomes.append((None, NOT_TRIED))
 
@@ -630,8 +629,10 @@ cdef class QuickReply:
 cdef inline int time_batched(Batch batch, PendingReply pending, Py_ssize_t text_at,
                              const Waits* later) except -1:
     cdef QuickReply quick
+    cdef bytes text
     if was_slow(pending):
-        note_batched(pending, batch.clients[pending.pipeline], <const char*>batch.final_text + text_at,
+        text = batch.whole_text()
+        note_batched(pending, batch.clients[pending.pipeline], <const char*>text + text_at,
                      all_waits(pending, later), batch.levels)
     elif may_be_held_up(pending):
         quick = QuickReply.__new__(QuickReply)

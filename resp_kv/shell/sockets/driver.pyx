@@ -48,7 +48,7 @@ from resp_kv.resp.parser cimport Parser
 from resp_kv.routing.pipeline.pipeline cimport Pipeline
 from resp_kv.shell.sockets.alarm cimport open_alarm, set_alarm
 from resp_kv.shell.sockets.epoll cimport (
-    EPOLL_CLOEXEC, EPOLL_CTL_DEL, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, epoll_create1, epoll_ctl, epoll_wait,
+    EPOLL_CLOEXEC, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, epoll_create1, epoll_wait,
 )
 from resp_kv.shell.sockets.link cimport Link
 from resp_kv.shell.sockets.links cimport READ_BYTES
@@ -563,7 +563,7 @@ cdef class Driver(Links):
         kept = self.closing_sockets.duplicate(stream.fd) if drops_input(connection) else None
         if kept is None:
             return self.close(connection)
-        epoll_ctl(self.epoll_fd, EPOLL_CTL_DEL, stream.fd, NULL)   # a duplicate would keep it in the set
+        self.unwatch(stream.fd)            # a duplicate would keep it in the set
         self.close(connection)
         self.closing_sockets.finish(kept)
         return 0

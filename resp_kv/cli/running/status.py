@@ -16,6 +16,7 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import console, escape, print_table, say
 from resp_kv.cli.running.advice import NO_NODE, Adviser
 from resp_kv.cli.running.centres import Centre, centres_in, show_centres
+from resp_kv.cli.running.clocks import complaints_about_clock
 from resp_kv.cli.running.damage import complaints_about_damage
 from resp_kv.cli.running.dead_data import dead_data_in, lines_about
 from resp_kv.cli.running.imports import stopped_imports
@@ -234,9 +235,7 @@ def complaints_about(address, info):
         yield (f"{address} is copying its data from the others (partitions left: "
                f"{info['repair_partitions_refilling']})")
     yield from obstacles_in(address, info)
-    if int(info.get("clock_correction_ms", 0)):
-        yield (f"{address} has a system clock that is {-int(info['clock_correction_ms'])} ms off: check "
-               "chrony or ntpd")
+    yield from complaints_about_clock(address, info)
 
 
 def about_disk(address: str, fault: str) -> str:

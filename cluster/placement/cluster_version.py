@@ -10,7 +10,7 @@ because the members learn of a new document one after the other. Decision 0048 h
 """
 
 OLDEST = 1                     # that this release can share a cluster in
-NEWEST = 4                     # with which new clusters begin
+NEWEST = 5                     # with which new clusters begin
 
 # What waits for version 2 (release 0.3.0). docs/upgrading.md has the list for operators.
 TABLE_TRANSFER = 2
@@ -52,3 +52,5 @@ SCRIPT_ORIGINS = 4
 EXPIRY_MARKERS = 4
 TRANSACTIONS_ACROSS_SLOTS = 4
 ONE_LOG_ACROSS_CENTRES = 4     # also the ranks of leaders that go with it
+
+# What waits for version 5 (release 0.6.0).

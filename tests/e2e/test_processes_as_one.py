@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
+from cluster.placement.cluster_version import NEWEST
 from tests.e2e.process_group import BOB, NOT_CONFIRMED, Group
 from tests.e2e.server import eventually
 
@@ -138,7 +139,7 @@ def test_revoked_logins_stay_revoked_until_the_server_forgets_them(tmp_path, sha
         assert [client.acl_users() for client in group.each()] == [["bob", "default"]] * 2
 
 
-@pytest.mark.parametrize("version", [3, 4])
+@pytest.mark.parametrize("version", [3, NEWEST])
 def test_a_frozen_process_is_named_and_catches_up_before_it_serves(tmp_path, version):
     with Group(tmp_path, BOB, f"cluster-version {version}", "write-request-timeout 1000") as group:
         one, frozen = group.own(1), group.pids()[1]
@@ -173,7 +174,7 @@ def test_two_machines_share_users_and_encodings_only(tmp_path):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("version", [3, 4])
+@pytest.mark.parametrize("version", [3, NEWEST])
 def test_a_missed_save_is_no_edit_but_that_of_an_operator_is(tmp_path, version):
     file = tmp_path / "users.acl"
     file.write_text(BOB)

@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.placement.cluster_version import NEWEST
 from tests.resp_kv.rig import ReplyError
 from tests.sim.costs.cluster import simulated
 
@@ -85,8 +86,9 @@ def run_sessions(cluster, clients):
     return wrong
 
 
-@pytest.mark.parametrize("dcs, version", [("abc", 4), ("aaabbb", 3), ("aaabbbccc", 4), in_long("abc", 3),
-                                          in_long("aaabbb", 4), in_long("aaabbbccc", 3)])
+@pytest.mark.parametrize("dcs, version", [
+    ("abc", NEWEST), ("aaabbb", 3), ("aaabbbccc", NEWEST),
+    in_long("abc", 3), in_long("aaabbb", NEWEST), in_long("aaabbbccc", 3)])
 def test_no_command_fails_for_distance(dcs, version):
     with simulated(dcs, 300, jitter=0.3, first_version=version) as cluster:
         nodes = 0, len(dcs) // 2, len(dcs) - 1

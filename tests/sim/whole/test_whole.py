@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from cluster.placement.cluster_version import NEWEST
+from cluster.placement.cluster_version import NEWEST, ONE_LOG_ACROSS_CENTRES
 from tests.sim.distance import make_distant
 from tests.sim.failover.scenario import LONG
 from tests.sim.faults import Fault
@@ -29,7 +29,7 @@ def test_a_history_is_linearizable(layout):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first_version", [NEWEST - 1, NEWEST])
+@pytest.mark.parametrize("first_version", [ONE_LOG_ACROSS_CENTRES - 1, NEWEST])
 @pytest.mark.parametrize("layout", ["clean", "five"])
 def test_so_is_one_across_data_centres(layout, first_version):
     options = replace(make_distant(whole(LAYOUTS.index(layout))), first_version=first_version)

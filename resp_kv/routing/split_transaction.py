@@ -4,7 +4,9 @@
     LEADER        those with keys, and those that scan, flush or run a      first, as one Job, which also
                   script in the whole database of these keys                checks the watched keys
     CLIENT_NODE   those about the client or its node: CLIENT, CONFIG, ...   afterwards, in their order, and
-    ELSEWHERE     scans, flushes and keyless scripts of other databases     only if that Job has run
+    ELSEWHERE     scans, flushes and keyless scripts of other databases,    only if that Job has run
+                  and a plain client's scans of a spread database
+    AHEAD         such a scan before writes (scan/in_transactions.py)       just before that Job
 
 No node runs an administrative command for another one (execute/executor.pyx). So the leader's commands do not
 see what those of the client's node change, with these exceptions:
@@ -49,6 +51,7 @@ from resp_kv.routing.execute.job import Job
 from resp_kv.routing.flush import Then, flush_databases, has_valid_options, key_of_database
 from resp_kv.routing.pipeline.failures import count_in_transaction
 from resp_kv.routing.route import is_flush_logged
+from resp_kv.routing.scan.in_transactions import Moment, moments_of_scans
 
 # Their effect shows in later commands with keys, or their reply would show the effect of those.
 OBSERVED = frozenset(("client|caching", "client|tracking", "config|resetstat", "config|set", "hello", "info",
@@ -64,7 +67,11 @@ class Place(Enum):
     LEADER = "leader"
     CLIENT_NODE = "client's node"
     ELSEWHERE = "elsewhere"
+    AHEAD = "elsewhere, before the Job"
     NOWHERE = "nowhere"                # an EVALSHA whose script the transaction has flushed
+
+
+PLACES_OF_SCANS = {Moment.BEFORE: Place.AHEAD, Moment.WITH: Place.LEADER, Moment.AFTER: Place.ELSEWHERE}
 
 
 @dataclass(slots=True)
@@ -79,6 +86,7 @@ class Step:
     place: Place = Place.CLIENT_NODE
     position: int | None = None
     is_shown: bool = False             # to MONITOR, by the end of the Job
+    reply: Any = None                  # of a command that has run AHEAD
 
 
 class TransactionPart(Job):
@@ -115,6 +123,10 @@ class SplitTransaction:
             check_commands(router, job, [(step.row, step.args) for step in at_leaders],
                            [step.stored for step in at_leaders])
             check_size(job, named)
+        elif keys and not is_whole(keys[0][DATABASE_AT]) and not router.scans.gets_share(client):
+            for step, moment in moments_of_scans(self.steps, unit_of(keys[0])):
+                if step.place is Place.LEADER:
+                    step.place = PLACES_OF_SCANS[moment]
         self.generator = self.run()
 
     # -- where each command runs --------------------------------------------------------------
@@ -210,6 +222,9 @@ class SplitTransaction:
         was_tracked = client.tracked
         replies = [self.run_here(step) for step in self.steps[:ahead]]
         steps, elements = self.steps[ahead:], []
+        for step in steps:
+            if step.place is Place.AHEAD:
+                step.reply = yield from self.run_ahead(step)
         if self.stored and (job := self.job_for(steps)).stored:
             if client.tracked and (ahead or not was_tracked):
                 yield from self.track_reads(job, steps)
@@ -225,6 +240,14 @@ class SplitTransaction:
         if client.closed or not concerns_others(client.node, self.job.queued):
             return replies
         return (yield from confirm_transaction(client, self.job.queued, replies))
+
+    def run_ahead(self, step: Step) -> Generator[int, None, Any]:
+        """Return the reply of a scan, before the SELECT commands that precede it have run."""
+        db = self.client.db
+        self.client.select(step.db)
+        reply = yield from self.run_elsewhere(step)
+        self.client.select(db)
+        return reply
 
     def start_job(self, job: Any, then: Then) -> None:
         if self.spans_slots:
@@ -257,10 +280,15 @@ class SplitTransaction:
         self.count(step)
         if step.place is Place.NOWHERE:
             return CommandError(NO_SCRIPT)
+        if step.place is Place.AHEAD:
+            return step.reply
         if step.position is not None and step.row.name != "flushall":
             return Encoded(elements[step.position])
+        return (yield from self.run_elsewhere(step))
+
+    def run_elsewhere(self, step: Step) -> Generator[int, None, Any]:
         reply, error = yield from self.wait(partial(self.start_elsewhere, step))
-        return Encoded(reply) if error is None else CommandError(as_failure(error))
+        return CommandError(as_failure(error)) if reply is None or error else self.within_budget(reply)
 
     def run_here(self, step: Step) -> Any:
         client = self.client
@@ -269,7 +297,10 @@ class SplitTransaction:
         reply = client.on_the_spot(run_one, client, step.row, step.args)
         if isinstance(reply, CommandError):
             return reply
-        text = encoded_reply(reply, client.resp == 3)
+        return self.within_budget(encoded_reply(reply, client.resp == 3))
+
+    def within_budget(self, text: bytes) -> Any:
+        """Return an encoded reply, or an error if the replies of the transaction have become too large."""
         self.budget.left -= len(text)
         if self.budget.left < 0 and len(text) > SHORT_REPLY_BYTES:
             return ReplyTooLarge(self.budget.bytes_max)
@@ -312,7 +343,8 @@ class SplitTransaction:
             self.router.run(job, lambda reply, error: then(
                 elements_of(reply)[0] if reply and reply.startswith(b"*") else reply, error))
         elif scans.is_local(client, step.row, step.args):
-            then(encoded_reply(self.run_here(step), client.resp == 3), None)
+            reply = client.on_the_spot(run_one, client, step.row, step.args)
+            then(encoded_reply(reply, client.resp == 3), None)
         else:
             scans.start(client, step.row, step.args, then)
 

@@ -51,7 +51,7 @@ cdef object start_transaction(router, client):
         return join_batch(client, job, transaction, True)
     try:
         db, named = keys_of_transaction(router, job)
-        is_split = must_split(job, named, transaction.selects)
+        is_split = must_split(router, job, named, transaction.selects)
         if client.restricted and (job.stored or is_split):
             check_rights(client, job)
         if is_split:
@@ -155,11 +155,13 @@ cdef tuple keys_of_transaction(router, Job job):
     return db, named
 
 
-cdef bint must_split(Job job, list named, bint selects) except -1:
+cdef bint must_split(router, Job job, list named, bint selects) except -1:
     """Return whether a transaction may have commands that the leader of its keys cannot run."""
     cdef Command row
     for (row, args), own in zip(job.queued, named):
         if row.route == FLUSH:
+            return True
+        if row.route == SCAN and not own and not router.scans.gets_share(job.home):
             return True
         if job.stored and not own and not may_go_without_keys(row):
             return True

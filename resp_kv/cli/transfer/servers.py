@@ -83,7 +83,8 @@ class Server:
 
     @cached_property
     def is_cluster(self) -> bool:
-        return bool(self.client.info("cluster").get("cluster_enabled"))
+        """Asked in database 0, since resp-kv describes one Redis in a whole database."""
+        return bool(self.client_of(0).info("cluster").get("cluster_enabled"))
 
     # -- databases ----------------------------------------------------------------------------
 

@@ -1,5 +1,6 @@
 """INFO: which sections, in which order. What stands in them is in info_sections.py."""
 
+from cluster.placement.databases import is_whole
 from resp_kv.commands.other_nodes import is_on_cluster_port
 from resp_kv.commands.read_port import info_fields, is_on_read_port
 from resp_kv.commands.server import info_sections
@@ -26,6 +27,7 @@ GROUPS = {"default": DEFAULT, "all": frozenset(SECTIONS), "everything": frozense
 # on purpose.
 RESERVED = ",="
 RESERVED_IN = {"commandstats": "", "errorstats": "", "latencystats": "", "keyspace": "", "engine": "="}
+OF_ONE_REDIS = {"redis_mode": "standalone", "cluster_enabled": 0}
 
 
 @command(
@@ -63,8 +65,16 @@ def section_text(name, client):
         fields = [*fields, *info_sections.sockets(client.node)]
     if name == "replication" and is_on_read_port(client):
         fields = [*info_fields(client), *[field for field in fields if field[0] != "role"]]
+    if name in ("server", "cluster") and sees_one_redis(client):
+        fields = [(field, OF_ONE_REDIS.get(field, value)) for field, value in fields]
     lines = "".join(f"{field}:{value_text(value, reserved)}\r\n" for field, value in fields)
     return f"# {title}\r\n{lines}"
+
+
+def sees_one_redis(client):
+    """Return whether INFO tells this client of no cluster. Libraries choose a cluster client by that, and such
+    a client refuses every database but 0."""
+    return client.db != 0 and is_whole(client.keyspace.database) and not is_on_cluster_port(client)
 
 
 def value_text(value, reserved):

@@ -132,6 +132,8 @@ spec:
           valueFrom: {secretKeyRef: {name: resp-kv, key: password}}
         - name: CLUSTER_SECRET
           valueFrom: {secretKeyRef: {name: resp-kv, key: cluster-secret}}
+        - name: RESP_KV_STOP_WAIT    # seconds that a stop waits for other pods; keep the grace period longer
+          value: "600"
         args: [
           serve, --dir, /data, --bind, 0.0.0.0, --requirepass, $(REDISCLI_AUTH),
           --cluster-enabled, "yes", --cluster-standalone, "no", --cluster-secret, $(CLUSTER_SECRET),
@@ -165,7 +167,7 @@ spec:
           terminationGracePeriodSeconds: 30
           httpGet: {path: /healthz, port: metrics}
         lifecycle:
-          preStop:                   # leaves only when the set shall have fewer pods
+          preStop:                   # leaves if the set shall have fewer pods, or else waits for the others
             exec:
               command: [sh, -c, "exec resp-kv pod stop /data > /proc/1/fd/1 2>&1"]     # into the pod's log
         resources:

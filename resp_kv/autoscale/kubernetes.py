@@ -17,7 +17,12 @@ from urllib3.exceptions import HTTPError
 from resp_kv.autoscale.scaler import CannotChange
 
 CONFLICT = 409
+DELETED = 401, 404               # the service account, or the StatefulSet
 ASK_S = 10                       # an int: older clients, such as 31, ignore a float and wait for ever
+
+
+class Deleted(CannotChange):
+    """The API no longer knows the StatefulSet, or the account that asks for it."""
 
 
 class StatefulSets:
@@ -68,6 +73,7 @@ def told(call, name, namespace, *words):
     except ApiException as error:
         why = ("somebody else has changed it just now" if error.status == CONFLICT
                else f"the API answers {error.status} {error.reason}")
-        raise CannotChange(f"StatefulSet {namespace}/{name}: {why}") from None
+        kind = Deleted if error.status in DELETED else CannotChange
+        raise kind(f"StatefulSet {namespace}/{name}: {why}") from None
     except HTTPError as error:
         raise CannotChange(f"the API of Kubernetes does not answer: {error}") from None

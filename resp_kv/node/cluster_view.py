@@ -113,6 +113,7 @@ class LiveView(ClusterView):
         self.unannounced = frozenset()     # members that have returned, and that MOVED does not name yet
         self.tls_ports = {}                # by node id
         self.log_use = None                # the member's LogUse
+        self.stop_announced_until_ms = 0   # by KV.TOPOLOGY STOPPING, on the monotonic clock
         self.refresh()
 
     @property

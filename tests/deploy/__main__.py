@@ -37,7 +37,7 @@ def main(*images):
         with client(kubernetes, "kv-0") as kv:
             for number in range(KEYS):
                 kv.set(f"key:{number}", number)
-        kubernetes.kubectl("delete", "pod", "kv-0", "kv-1", "kv-2")
+        kubernetes.kubectl("delete", "pod", "kv-0", "kv-1", "kv-2", "--now")      # else they would take turns
         check(kubernetes, "all pods deleted at once: new ones with other addresses", 3)
         for pods in (4, 3, 4):
             kubernetes.kubectl("scale", "statefulset", "kv", f"--replicas={pods}")

@@ -211,7 +211,7 @@ def test_advice_about_unlike_settings_and_moves_that_wait(tmp_path):
 def test_the_hooks_of_a_stateful_set_of_four_end(tmp_path, monkeypatch, count, members):
     def stop(number):
         own.name = f"kv-{number}"
-        pod.stop(cluster[number].data, at(cluster[number]), "")
+        pod.stop(cluster[number].data, at(cluster[number]), "", pod.WAIT_S)
         cluster[number].stop()             # as the kubelet does after the hook
 
     own = threading.local()

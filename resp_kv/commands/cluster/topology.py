@@ -9,6 +9,7 @@
     KV.TOPOLOGY PLAN change ...   what one of the above would move, without doing it: PLAN LEAVE node
     KV.TOPOLOGY ABORT             nothing more moves than what is nearly done
     KV.TOPOLOGY UPGRADE           raise the cluster version to the newest that all members know, and return it
+    KV.TOPOLOGY STOPPING YES|NO   show in INFO that this node is about to be stopped, so that no other one is
 
 A node is named by its address, its id, or the beginning of its id. Each answers when the voters have decided
 (cluster/topology/register.py); the data moves afterwards, while clients go on.
@@ -182,6 +183,7 @@ def replication(client, args):
 
 PLANNED = {b"LEAVE": leaving, b"REMOVE": removing, b"REPLACE": replacing, b"WEIGHT": weighing,
            b"REPLICATION": replicating}
+ANNOUNCED_MS = {b"YES": 60_000, b"NO": 0}          # a stop that never comes must not hold up the others
 
 
 @command(
@@ -190,11 +192,13 @@ PLANNED = {b"LEAVE": leaving, b"REMOVE": removing, b"REPLACE": replacing, b"WEIG
     args=[arg("action", "oneof", args=[
         arg("status", "pure-token", "STATUS"), arg("abort", "pure-token", "ABORT"),
         arg("upgrade", "pure-token", "UPGRADE"),
+        arg("stopping", "oneof", "STOPPING", args=[
+            arg("yes", "pure-token", "YES"), arg("no", "pure-token", "NO")]),
         arg("plan", "block", args=[arg("plan", "pure-token", "PLAN"),
                                    arg("change", "string", flags=["multiple"])])])],
     complexity="O(N), N the number of partitions",
-    summary="Shows what moves in the cluster or what a change would move, gives moves up, or raises the "
-            "cluster version.")
+    summary="Shows the moves or those of a change, gives them up, raises the cluster version, or announces "
+            "this node's stop.")
 def topology(client, args):
     action, words = args[1].upper(), args[2:]
     if action == b"STATUS" and not words:
@@ -204,6 +208,9 @@ def topology(client, args):
     if action == b"UPGRADE" and not words:
         yield from wait_for(cluster_of(client).upgrade.raise_version)
         return client.node.cluster_version
+    if action == b"STOPPING" and len(words) == 1 and words[0].upper() in ANNOUNCED_MS:
+        cluster_of(client).stop_announced_until_ms = client.node.monotonic_ms + ANNOUNCED_MS[words[0].upper()]
+        return OK
     if action == b"PLAN" and words and words[0].upper() in PLANNED:
         return plan(client, PLANNED[words[0].upper()](client, words[1:]))
     raise SyntaxFault()

@@ -322,7 +322,8 @@ def cluster(node):
                   for number, centre in enumerate(centres_of(coordinator))]
     lines += [("broken_invariant", coordinator.env.broken_invariant or ""), *user_sharing(node)]
     return [*lines, ("clock_agreed", int(node.cluster.timekeeper.agreed)),
-            ("moves_obstacle", node.cluster.moves_obstacle()), *node.router.across.stats().items()]
+            ("moves_obstacle", node.cluster.moves_obstacle()), *node.router.across.stats().items(),
+            ("stop_announced", int(node.monotonic_ms < node.cluster.stop_announced_until_ms))]
 
 
 def user_sharing(node):

@@ -75,7 +75,7 @@ DESTRUCTIVE = {
          m.stop_a_running_node_as_a_local_cluster),
         ("test_local.py::test_one_dies_comes_back_and_all_stop",)),
     "pod stop": Row(
-        "its node's copies, once they are handed over", "--at --password",
+        "its node's copies, once they are handed over", "--at --password --wait",
         tests=("test_advice.py::test_the_hooks_of_a_stateful_set_of_four_end",
                "destructive/test_cluster.py::test_a_node_that_stays_after_all_may_not_be_emptied")),
     "autoscale": Row(

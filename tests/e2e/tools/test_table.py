@@ -174,7 +174,7 @@ def mismatch(site, inputs, name, code, pattern):
     if code is None:
         ended, said = run_until(wanted, words, folder / "output")
     else:
-        ended, said = run_in_surplus_pod(words) if name == "pod stop" else run(*words)
+        ended, said = run_in_surplus_pod(words, code) if name == "pod stop" else run(*words)
     return "" if ended == code and wanted.search(said) else f"{name}: exit code {ended}\n{said}"
 
 
@@ -189,8 +189,9 @@ def run_until(wanted, words, output):
         process.kill()
 
 
-def run_in_surplus_pod(words):
+def run_in_surplus_pod(words, code):
+    """A hook that is expected to fail gives up at once."""
     with patch("socket.gethostname", lambda: "kv-2"), patch.object(pod, "wanted", lambda _: 2):
-        done = CliRunner().invoke(app, words)
+        done = CliRunner().invoke(app, [*words, "--wait", "0" if code else "100"])
     assert isinstance(done.exception, Failure | None), done.exception
     return done.exit_code, f"{done.output}{done.exception or ''}"

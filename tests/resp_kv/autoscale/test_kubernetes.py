@@ -12,6 +12,7 @@ kubernetes = pytest.importorskip("kubernetes")
 from resp_kv.autoscale import kubernetes as provisioner  # noqa: E402
 from resp_kv.autoscale.kubernetes import StatefulSets  # noqa: E402
 from resp_kv.autoscale.scaler import CannotChange  # noqa: E402
+from resp_kv.cli import pod  # noqa: E402
 
 PATH = "/apis/apps/v1/namespaces/store/statefulsets/kv-a/scale"
 PATCHES = ("application/merge-patch+json", "application/strategic-merge-patch+json")     # of a part of it
@@ -36,7 +37,9 @@ class Api(http.server.BaseHTTPRequestHandler):
         self.answer(self.path)
 
     def answer(self, path):
-        if path != PATH:
+        if self.server.refusal:
+            self.reply(self.server.refusal, {"kind": "Status", "apiVersion": "v1", "status": "Failure"})
+        elif path != PATH:
             self.reply(404, {"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "NotFound",
                              "code": 404})
         else:
@@ -57,6 +60,7 @@ class Api(http.server.BaseHTTPRequestHandler):
 @pytest.fixture
 def server():
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Api) as server:
+        server.refusal = 0
         server.patches, server.scale = [], {
             "kind": "Scale", "apiVersion": "autoscaling/v1",
             "metadata": {"name": "kv-a", "namespace": "store", "uid": "0b0b8f2e-5d0c-4d59-9d3a-3b5c9f2f7a11",
@@ -104,6 +108,17 @@ def test_what_is_wrong_is_told_in_a_sentence(server):
     server.server_close()
     with pytest.raises(CannotChange, match="does not answer"):
         nodes.asked_for()
+
+
+@pytest.mark.parametrize(("refusal", "is_shut_down"), [
+    (0, False), (404, True), (401, True), (403, False), (503, False)])
+def test_a_pod_knows_when_its_set_or_its_account_is_deleted(server, tmp_path, monkeypatch, refusal,
+                                                            is_shut_down):
+    server.refusal = refusal
+    (tmp_path / "namespace").write_text("store\n")
+    monkeypatch.setattr(pod, "NAMESPACE", tmp_path / "namespace")
+    monkeypatch.setattr(provisioner, "api_client", lambda: sets(server).api.api_client)
+    assert pod.is_shut_down("kv-a") == is_shut_down
 
 
 @pytest.mark.timeout(30)

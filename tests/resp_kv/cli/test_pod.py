@@ -71,6 +71,7 @@ def stop(tmp_path, monkeypatch):
         monkeypatch.setattr(pod, "wanted", lambda _, left=list(counts): left.pop(0) if left else counts[-1])
         monkeypatch.setattr(pod, "Connection", lambda *_: contextlib.nullcontext(node))
         monkeypatch.setattr(pod, "POLL_S", 0)
+        monkeypatch.setattr(pod, "wait_for_turn", lambda *_: node.asked.append("turn"))
         return CliRunner().invoke(pod.app, ["stop", str(tmp_path)])
     return stop
 
@@ -80,6 +81,14 @@ def test_a_pod_leaves_only_if_it_is_one_too_many_and_others_stay(stop, tmp_path,
     node = MadeUpNode([("leaving", [])] * 3)
     assert stop(node, count).exit_code == 0
     assert ("KV.LEAVE" in node.asked) == (tmp_path / "sent-away").exists() == (not node.sights) == leaves
+
+
+@pytest.mark.parametrize(("count", "state", "waits"), [
+    (4, "in", True), (3, "in", True), (3, "gone", False), (0, "in", False)])
+def test_a_node_that_stays_a_member_waits_for_its_turn_unless_all_stop(stop, tmp_path, count, state, waits):
+    data_folder(tmp_path, state)
+    node = MadeUpNode([], may_leave=state == "gone")
+    assert stop(node, count).exit_code == 0 and ("turn" in node.asked) == waits
 
 
 def test_a_pod_that_may_not_leave_waits_for_those_that_do(stop, tmp_path):

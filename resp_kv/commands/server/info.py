@@ -72,8 +72,8 @@ def section_text(name, client):
 
 
 def sees_one_redis(client):
-    """Return whether INFO tells this client of no cluster. Libraries choose a cluster client by that, and such
-    a client refuses every database but 0."""
+    """Return whether INFO tells this client of no cluster. Libraries choose a cluster client by that, and
+    such a client refuses every database but 0."""
     return client.db != 0 and is_whole(client.keyspace.database) and not is_on_cluster_port(client)
 
 

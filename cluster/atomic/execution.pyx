@@ -7,7 +7,8 @@
     end      give the task its reply
 
 Under the read lease (leases/leases.pyx) no other node has to be asked, and one run is enough. Without
-it, the tasks that wait for a key share their reads (shared_reads.pyx).
+it, the tasks that wait for a key share their reads (shared_reads.pyx). A script then finds its keys in one
+run on this node's records, has them confirmed together (bulk_reader.pyx), and runs a second time.
 
 A task may touch more keys than it names, of the same slot or whole database (placement/keys.pyx). It locks
 them before it waits for anything. Where others use one, it lets go of all that it has, since they might wait
@@ -34,6 +35,7 @@ These invariants are checked, and a broken one halts the node (Environment.halt)
 """
 
 from cluster.atomic import write_limit
+from cluster.atomic.bulk_reader import reader_class_for
 from cluster.atomic.command_time cimport command_time_ms
 from cluster.atomic.large import LargeCollections, MustLock
 from cluster.bus.deadline import is_brief_work
@@ -365,7 +367,7 @@ cdef class Execution(Proposer):
         arranged."""
         cdef View view = self.view
         self.runs += 1
-        if self.keys and (view.states or self.runs > 1):
+        if self.keys and (view.states or view.dropped or self.runs > 1):
             view.guessing = self.coordinator.replica
         view.begin()
         self.failure, self.retry = None, NO_RETRY
@@ -501,8 +503,8 @@ cdef class Execution(Proposer):
         level = self.read_level
         if self.reads_only_stamps():
             level = overwriting_read_level(level, self.levels.write, max(self.leader.plan.set_sizes()))
-        self.reader = KeyReader(self.coordinator, self.view, self.keys, level, self.levels.read_timeout_ms,
-                                self.deadline, self.read_flags())
+        self.reader = reader_class_for(wanted)(self.coordinator, self.view, self.keys, level,
+                                               self.levels.read_timeout_ms, self.deadline, self.read_flags())
         self.notice_waiters()
         if self.shares_reads and level == self.read_level:
             self.reader.shared_reads = self.locks.shared_reads

@@ -17,12 +17,15 @@ as having arrived one time-out earlier.
 
 from heapq import heappop, heappush
 
+from cpython.dict cimport PyDict_Update
+
 from cluster.atomic.mark_waits import MarkWaits
 from cluster.branches import reached
 
 WAITERS_MAX = 10_000
 PASSES_MAX = 2
 OVERDUE_LOOK_MS = 100
+LOOKED_UP_KEYS_MAX = 1000
 
 
 cdef class Waiter:
@@ -95,8 +98,7 @@ cdef class Locks:
 
     cdef int enter_latest(self) except -1:
         if self.latest is not None:
-            for key in self.latest:
-                self.queues[key] = None
+            PyDict_Update(self.queues, self.latest)
             self.latest = None
         return 0
 
@@ -152,6 +154,11 @@ cdef class Locks:
         heappush(self.queues[key], (waiter.rank, waiter))
 
     def waiters_for(self, keys):
+        """It is called ten times a second, so it must not look up each key of a command that has many."""
+        if not self.waiting:
+            return []
+        if len(keys) > LOOKED_UP_KEYS_MAX:
+            keys = [key for key, queue in self.queues.items() if queue is not None and key in keys]
         return [waiter for key in keys for _, waiter in self.queues.get(key) or ()]
 
     cdef int set_timer(self) except -1:

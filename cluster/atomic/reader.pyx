@@ -29,12 +29,15 @@ cdef class KeyReader:
         for key in copied:
             self.read_copies(key)
         for key in wanted:
-            if self.lacks_only_disk(key):
-                self.read_from_disk(key)
-            elif self.shared_reads is None or not self.shared_reads.join(
-                    self.view.execution, key, partial(self.shared_read_ended, key)):
-                self.read_key(key)
+            self.read_one(key)
         return 0
+
+    def read_one(self, key):
+        if self.lacks_only_disk(key):
+            self.read_from_disk(key)
+        elif self.shared_reads is None or not self.shared_reads.join(
+                self.view.execution, key, partial(self.shared_read_ended, key)):
+            self.read_key(key)
 
     def shared_read_ended(self, key):
         if self.view.execution is None:    # the command has ended

@@ -94,7 +94,7 @@ class SharedReads:
     def read_ahead(self, Execution execution):
         """Send the reads that a command will need, and cannot share. If one fails, it reads for itself."""
         cdef SharedRead read
-        if execution.task is None:
+        if execution.task is None or len(execution.keys) > KEYS_MAX:
             return
         flags = execution.read_flags() | (SOLE if execution.leader is None else SOLE | INTENT)
         found, _ = self.found.get(execution.key, ((), 0))

@@ -5,7 +5,8 @@ A View is one command, transaction or batch. Handlers see it through keyspace_vi
 
     1. in `written`, the overlay that becomes the next entry of the log
     2. among the versions that the leader has staged
-    3. in this node's store, under its read lease or after a shared read; otherwise at a quorum (reader.pyx)
+    3. in this node's store, under its read lease or after a shared read or a comparison (bulk_reader.pyx)
+    4. at a quorum (reader.pyx)
 
 `find` gives the encoded record, and decodes nothing unless versions have to be merged. `state` gives the
 same as a State. The overlay holds either form. Neither gives a key that a transaction across slots holds:
@@ -41,7 +42,7 @@ from cluster.storage.store cimport ABSENT, FOUND, PENDING, Store
 from cluster.versions.causal import observe, observe_annotations, observe_state
 from cluster.versions.expiry cimport expiry_from, is_mark, lane_in
 from cluster.versions.fields cimport Dot, below
-from cluster.versions.head cimport exists, is_head, items_in, packed_bytes
+from cluster.versions.head cimport exists, is_head, is_spread, items_in, packed_bytes
 from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.joining import over_text
 from cluster.versions.rewriting cimport rewrite
@@ -63,8 +64,10 @@ PACKED_ITEMS_MAX, PACKED_BYTES_MAX = 64, 16 << 10      # of a head
 cdef bytes PACKED_TAGS = b"".join([each.tag for each in TYPES if each.stays_packed])
 LATELY_MS = 60_000
 cdef Py_ssize_t LONG_STRING_BYTES = 8 << 10, HELD_BYTES_MAX = 1 << 20
+cdef Py_ssize_t MANY_KEYS = 1000
 cdef object FOR_STAMP = object()                       # in `wanted`: the key is only to be overwritten
 cdef object GUESSED = object()                         # in `wanted`: the key's State is only a guess
+cdef object COMPARED = object()                        # in `dropped`: a quorum had this replica's record
 cdef Py_ssize_t UNCHECKED_BYTES_MAX = write_limit.BYTES_MIN // 2
 FLUSH_NOT_LOGGED = ("ERR on a cluster a script can flush only the whole database that it runs in, at write "
                     "level QUORUM or above (across data centres, from cluster version 4 on)")
@@ -179,7 +182,9 @@ cdef class View:
         """Return whether the command has to read anew, because of another log, a flush or a busy signal."""
         return self.has_read_foreign or self.has_broken_filter or (self.leader is not None and (
             self.leader.flush is not None
-            or self.coordinator.sweeps.holds.is_any_swept(self.states, self.sweep_rounds)))
+            or self.coordinator.sweeps.holds.is_any_swept(self.states, self.sweep_rounds)
+            or (self.dropped is not None
+                and self.coordinator.sweeps.holds.is_any_swept(self.dropped, self.sweep_rounds))))
 
     cdef int find(self, bytes key, Row* row) except -1:
         """Return FOUND and the record of a stored key, own writes included, or ABSENT; PENDING until
@@ -192,6 +197,8 @@ cdef class View:
         elif written is None and self.leader is not None and not (
                 key in self.states or self.has_flushed(key)):
             answer = self.find_own(key, row)
+            if answer == PENDING and self.guessing is not None and self.is_synchronous():
+                answer = guess_record(self, key, row)
             if answer == FOUND and is_held(row) and not self.passes_marks:
                 answer = PENDING
             if answer != PENDING:
@@ -279,8 +286,11 @@ cdef class View:
 
     cdef bint is_leased(self, bytes key) except -1:
         """Return whether this node's replica has all that the run must see of a stored key: by the read
-        lease, as the only replica, or by a shared read (shared_reads.pyx). Raises BadLevel."""
+        lease, as the only replica, by a comparison, or by a shared read (shared_reads.pyx). Raises
+        BadLevel."""
         cdef Plan plan = self.coordinator.roster.plan_of(key)
+        if self.dropped is not None and self.dropped.get(key) is COMPARED:
+            return 0 <= plan.mine < plan.readable
         if may_read_alone(plan, self.level) and self.coordinator.leases.covers(
                 plan, key, len(key), self.run_ms):
             return True
@@ -306,6 +316,14 @@ cdef class View:
         self.held_bytes += size
         self.states[key] = state
         return 0
+
+    def take_compared(self, list keys):
+        """A quorum has this replica's records of these locked keys. Whatever replaces one of them here is a
+        later write, so the next runs read them on the spot, and nothing is kept."""
+        self.dropped, self.waits_for_disk = self.dropped or {}, True
+        for key in keys:
+            self.dropped[key] = COMPARED
+            self.wanted.pop(key, None)
 
     cdef bint is_synchronous(self) noexcept:
         """Return whether the run waits for the disk itself, as a script does on a single node."""
@@ -464,7 +482,7 @@ cdef class View:
 
     def forget_read(self):
         """All is to be read anew."""
-        self.wanted = dict.fromkeys((*self.wanted, *self.states), True)
+        self.wanted = dict.fromkeys((*self.wanted, *self.states, *(self.dropped or ())), True)
         self.states.clear()
         self.held_bytes, self.dropped = 0, None
         self.read_staged, self.has_read_foreign, self.has_broken_filter = None, False, False
@@ -809,6 +827,23 @@ cdef bint is_rewritten(View view, Version version, bint adds) except -1:
                                          view.clock.now_ms)
 
 
+cdef int guess_record(View view, bytes key, Row* row) except -1:
+    """Do for a script what `guess` does, without decoding the record. Return PENDING where that takes a
+    State."""
+    cdef int answer
+    if view.guessing.staged_hlc(key):
+        return PENDING
+    try:
+        while (answer := view.guessing.read(key, <uint32_t>len(key), row)) == PENDING:
+            view.guessing.store.load()
+    except StoreError:
+        return PENDING
+    if answer == FOUND and ((is_head(row) and is_spread(row)) or not view.clock.believes(newest_in(row))):
+        return PENDING
+    view.wanted[key] = True
+    return answer
+
+
 cdef State guess(View view, bytes key):
     """Return what this node has of a stored key, which may be outdated, or None. A script needs the items of
     a large collection to go on, so such a guess counts as read until `drop_guesses`."""
@@ -928,7 +963,8 @@ cdef inline bint is_only_replica(Plan plan) noexcept:
 
 
 cdef inline bint has_shared_read(View view, bytes key) except -1:
-    return view.execution is not None and view.execution.has_shared_read(key)
+    """A run that lacks many keys anyway does not look for one, since a comparison costs less."""
+    return view.execution is not None and len(view.wanted) < MANY_KEYS and view.execution.has_shared_read(key)
 
 
 cdef bint is_clock_past(View view, bytes key) except -1:

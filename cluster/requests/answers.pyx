@@ -1,7 +1,7 @@
 """This node as a replica: what it answers to the coordinators of other nodes.
 
     versions to store       one, several as one, or to keep as a hint for a member that is down
-    versions to give        its own, or what it keeps for another
+    versions to give        its own, what it keeps for another, or the digests of many (comparing.pyx)
     databases to sweep
 
 A frame says by which epoch of its partition it goes. An older plan is refused, for its quorum may not meet
@@ -32,6 +32,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
 
 from cluster.placement.keys import hint_key
+from cluster.requests.comparing import ComparisonAnswer
 from cluster.versions.state import DamagedState
 
 
@@ -46,6 +47,9 @@ cdef class Answers:
     cdef int receive(self, int member, object link, const Frame* frame) except -1:
         if frame.kind == WRITE:
             return self.receive_write(member, link, frame)
+        if frame.kind == READ and frame.body_bytes:
+            ComparisonAnswer(self.leases, member, link, frame.header, frame.body[:frame.body_bytes]).begin()
+            return 0
         if frame.kind == READ:
             return self.receive_read(member, link, frame)
         if frame.kind == BUNDLE:

@@ -55,10 +55,7 @@ def name_problem(name, users):
 def from_file(text, path, new):
     """{name: User} of a whole file. Raises UsersError with all that is wrong in it."""
     users, problems = {}, []
-    for number, line in enumerate(text.split(b"\n"), 1):
-        words = line.strip(b" \t\r\n").split(b" ")
-        if words == [b""] or words[0].startswith(b"#"):
-            continue
+    for number, words in lines_in(text):
         if words[0] != b"user" or len(words) < 2:
             problems.append(f"{path}:{number} should start with user keyword followed by the username. ")
         elif has_blanks(words[1]):
@@ -72,6 +69,12 @@ def from_file(text, path, new):
     if problems:
         raise UsersError("".join(problems) + NOTHING_CHANGED)
     return users
+
+
+def lines_in(text: bytes) -> list[tuple[int, list[bytes]]]:
+    """Return the number and the words of each line of a file that is neither blank nor a comment."""
+    lines = [line.strip(b" \t\r\n") for line in text.split(b"\n")]
+    return [(number, line.split(b" ")) for number, line in enumerate(lines, 1) if line[:1] not in (b"", b"#")]
 
 
 def apply_all(user, rules):

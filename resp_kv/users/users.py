@@ -40,7 +40,7 @@ class Users:
         elif config.users:
             raise UsersError(TWO_PLACES)
         else:
-            self.load()
+            self.load(read())
 
     def new(self, name):
         return User(name, self.catalogue, lambda: self.config.get("acl-pubsub-default") == "allchannels")
@@ -192,10 +192,9 @@ class Users:
 
     # -- files --------------------------------------------------------------------------------
 
-    def load(self):
-        """ACL LOAD: the users of the file, and no others. Whoever is logged in as another is disconnected.
-        Raises UsersError; then nothing has changed."""
-        text = self.read()
+    def load(self, text):
+        """ACL LOAD: the users of the file's text, and no others. Whoever is logged in as another is
+        disconnected. Raises UsersError; then nothing has changed."""
         self.replace(files.from_file(text, self.config.get("aclfile"), self.new))
         self.loaded_text = text
 

@@ -1,5 +1,5 @@
-"""What `resp-kv doctor` finds about users: differences between nodes, why they are not shared yet, and levels
-for users that do not exist. It names users, and never a hash."""
+"""What `resp-kv doctor` finds about users: differences between nodes, why they are not shared yet, files
+that have lost them, and levels for users that do not exist. It names users, and never a hash."""
 
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -30,7 +30,7 @@ def of_users(sight: Sight, nodes: Sequence[Mapping[str, Any]], password: str) ->
                 lists[address] = users_at(address, password)
             except Failure as failure:
                 unchecked.append(f"the users of {address} were not compared: {failure}")
-    findings = [*of_differences(sight, lists), *of_missing_users(levels, lists)]
+    findings = [*of_differences(sight, lists), *of_empty_files(sight), *of_missing_users(levels, lists)]
     waiting = list(of_waiting(sight))
     # An upgrade may stay unfinished for as long as the operator likes, and that is no fault.
     if any(int(info.get("cluster_version", SHARED_USERS)) < SHARED_USERS for info in sight.told.values()):
@@ -64,6 +64,13 @@ def of_waiting(sight: Sight) -> Iterator[str]:
         if reason := info.get("shared_users_obstacle"):
             yield f"{address} does not share its users yet: {reason} (docs/security.md#shared-users)"
             return
+
+
+def of_empty_files(sight: Sight) -> Iterator[str]:
+    for address, info in sight.told.items():
+        if files := info.get("shared_users_empty_files"):
+            yield (f"on {address}, {files} has lost all its users and passwords. That is no edit, so the "
+                   "shared users stay: put the file back, or save the users (docs/security.md#shared-users)")
 
 
 def of_missing_users(levels: Mapping[str, str], lists: Mapping[str, UserList]) -> Iterator[str]:

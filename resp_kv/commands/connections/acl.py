@@ -196,18 +196,24 @@ def load(client, args):
         if shared := client.node.shared_users:
             shared.quorum.check(client)
         try:
-            client.node.users.load()
+            text = client.node.users.read()
+            if not shared or shared.saved.admit(text):
+                load_text(client.node, text)
         except UsersError as error:
             raise CommandError(f"ERR {error}") from None
-        client.node.missing_users.report()
-        if not is_upgraded(client.node):
-            disconnect_named(client.node.users)
-        if shared:
-            shared.loaded()
-        elif sharing := client.node.user_sharing:
-            sharing.saved.sources.note_load()
     yield from confirm_change(client, args, shared, saved=True)
     return OK
+
+
+def load_text(node, text):
+    node.users.load(text)
+    node.missing_users.report()
+    if not is_upgraded(node):
+        disconnect_named(node.users)
+    if node.shared_users:
+        node.shared_users.loaded()
+    elif node.user_sharing:
+        node.user_sharing.saved.sources.note_load(text)
 
 
 @admin_command("acl|save", arity=2, complexity=PER_USER, tips=EVERY_NODE,

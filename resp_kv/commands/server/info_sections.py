@@ -323,7 +323,13 @@ def cluster(node):
     lines += [("broken_invariant", coordinator.env.broken_invariant or ""), *user_sharing(node)]
     return [*lines, ("clock_agreed", int(node.cluster.timekeeper.agreed)),
             ("moves_obstacle", node.cluster.moves_obstacle()), *node.router.across.stats().items(),
-            ("stop_announced", int(node.monotonic_ms < node.cluster.stop_announced_until_ms))]
+            ("stop_announced", int(node.monotonic_ms < node.cluster.stop_announced_until_ms)),
+            *empty_user_files(node)]
+
+
+def empty_user_files(node):
+    if node.shared_users:
+        yield "shared_users_empty_files", " and ".join(node.shared_users.saved.empty_files())
 
 
 def user_sharing(node):

@@ -7,7 +7,7 @@
 last read or wrote them, with the timestamp that each key had then. Whatever they say differently at the next
 start is an edit. `written` has the timestamps of the saves that those files have received.
 `permanent` says that the node shares whatever its directives say, and `levels` that `sources` includes the
-levels. Release 0.4.0 ignores both.
+levels. Release 0.4.0 ignores both. emptied.py adds fields that tell an empty file from an edit.
 
 Only a settled set is stored. A node that has none starts from the operator's files alone. Between
 accepting a proposal to share and the beginning, the file is {"accepted": number, "sources": {key: rules}}.
@@ -19,8 +19,10 @@ from typing import Any
 
 from resp_kv.errors import CommandError
 from resp_kv.member.host import DurableFile, Sources
-from resp_kv.users.files import UsersError
+from resp_kv.member.users.emptied import EmptiedFiles
+from resp_kv.users.files import UsersError, line_of, lines_in
 from resp_kv.users.levels import DIRECTIVE, level_values, levels_in, levels_with, without_levels
+from resp_kv.users.origins import ACL_FILE
 from resp_kv.users.versions import (
     NO_ENTRY,
     SAVE_REQUIREPASS,
@@ -41,6 +43,8 @@ from resp_kv.users.versions import (
 log = logging.getLogger("resp_kv.users")
 
 FILE = "users.json"
+NO_USERS = ("has no users, and loading it would delete those of all nodes: nothing was changed. To delete "
+            "all users, use ACL DELUSER, or leave a line for the user default in the file")
 
 
 class SavedUsers:
@@ -51,6 +55,7 @@ class SavedUsers:
         self.node, self.file, self.sources = node, file, sources
         self.user_set = UserSet(Baseline(values_of(node.users), sources.edited_ms()), {})
         self.known: Entries = {}
+        self.emptied = EmptiedFiles(node.users, sources)
         self.written: dict[str, int] = {}
         self.is_permanent = self.has_levels = False
         self.accepted: tuple[int, Values] | None = None
@@ -63,20 +68,31 @@ class SavedUsers:
 
     def take(self, fields: Any) -> None:
         if "accepted" in fields:
-            self.accepted = int(fields["accepted"]), values_in(fields["sources"])
+            self.take_acceptance(fields)
             return
         user_set = UserSet(baseline_in(fields["baseline"]), entries_in(fields["saved"]))
         written = {key: int(at_ms) for key, at_ms in fields["written"].items()}
-        self.known, self.written = entries_in(fields["sources"]), written
+        known = entries_in(fields["sources"])
+        self.emptied.take(fields, {key: entry.rules for key, entry in known.items()})
+        self.known, self.written = known, written
         self.user_set = user_set
         self.is_permanent = bool(fields.get("permanent"))
         self.has_levels = bool(fields.get("levels"))
+
+    def take_acceptance(self, fields: Any) -> None:
+        """What an emptied file has lost since then must not count as a change of this node."""
+        number, before = int(fields["accepted"]), values_in(fields["sources"])
+        self.emptied.take(fields, before)
+        self.emptied.examine()
+        now = values_of(self.node.users)
+        self.accepted = number, before | {key: now.get(key, ()) for key in self.emptied.kept()}
 
     def resume(self, *, is_permanent: bool) -> None:
         """At the start: go on with the last saved users, and the edits made since."""
         self.is_permanent = is_permanent
         if self.user_set.is_settled:
-            values = values_of(self.node.users)
+            put_back = self.emptied.examine()
+            values = values_of(self.node.users) | self.emptied.kept()
             if self.has_levels:
                 values |= level_values(self.node.config.get(DIRECTIVE))
             edited = differing(values, {key: entry.rules for key, entry in self.known.items()})
@@ -84,15 +100,50 @@ class SavedUsers:
                 edited = self.node.processes.users.edits_among(edited, values)
             self.user_set.merge(Update(True, saved={
                 key: Entry(max(self.sources.edited_ms(key), self.known.get(key, NO_ENTRY).at_ms + 1),
-                           values.get(key, ())) for key in edited}))
+                           values.get(key, ())) for key in edited if key not in put_back}))
+        self.report_empty_files()
         self.note_sources()
         self.store()
+
+    # -- empty files (emptied.py) -------------------------------------------------------------
+
+    def admit(self, acl_text: bytes) -> bool:
+        """Return whether ACL LOAD is to apply this text. Raises UsersError to refuse it."""
+        users = self.node.users
+        if lines_in(acl_text):
+            if self.emptied.is_put_back(acl_text):
+                self.note_without_loading(acl_text)
+                return False
+        elif ACL_FILE in self.emptied.files or users.lines != [line_of(users.first_default())]:
+            self.note_without_loading(acl_text)
+            raise UsersError(f"{self.sources.name_of(ACL_FILE)} {NO_USERS}")
+        return True
+
+    def note_without_loading(self, acl_text: bytes) -> None:
+        self.sources.note_load(acl_text)
+        self.emptied.examine()
+        self.report_empty_files()
+        self.note_sources()
+        self.store()
+
+    def empty_files(self) -> list[str]:
+        """Return the names of the files that have lost users which the cluster still has."""
+        return self.emptied.still_empty(self.user_set.saved_values()) if self.emptied.emptied else []
+
+    def report_empty_files(self) -> None:
+        for name in self.empty_files():
+            log.warning("%s has lost all its users and passwords. That is no edit: this node keeps the "
+                        "shared users. Put the file back, or save the users (docs/security.md#shared-users)",
+                        name)
 
     # -- the beginning (sharing.py) -----------------------------------------------------------
 
     def accept(self, number: int, values: Values) -> bool:
         """Note that this node accepts a proposal while it has these users. Return whether that is durable."""
-        content = json.dumps({"accepted": number, "sources": without_levels(self.sources.values())})
+        self.emptied = EmptiedFiles(self.node.users, self.sources)
+        self.emptied.note_own_change()
+        content = json.dumps({"accepted": number, "sources": without_levels(self.sources.values()),
+                              **self.emptied.fields()})
         try:
             self.file.write(content.encode() + b"\n")
         except OSError as error:
@@ -112,6 +163,7 @@ class SavedUsers:
         self.user_set = user_set
         self.written = {}
         self.is_permanent = self.has_levels = True
+        self.report_empty_files()
         self.note_sources()
         self.store()
 
@@ -126,7 +178,8 @@ class SavedUsers:
 
     def note_sources(self) -> None:
         """Raises UsersError."""
-        values, saved = self.sources.values(), self.user_set.saved
+        self.emptied.note_own_change()
+        values, saved = self.sources.values() | self.emptied.kept(), self.user_set.saved
         if not self.has_levels:
             values = without_levels(values)
         self.known = {key: Entry(saved.get(key, NO_ENTRY).at_ms, values.get(key, ()))
@@ -176,4 +229,5 @@ class SavedUsers:
             self.file.write(json.dumps({
                 "baseline": self.user_set.baseline, "saved": self.user_set.saved, "sources": self.known,
                 "written": self.written, "permanent": self.is_permanent, "levels": self.has_levels,
+                **self.emptied.fields(),
             }, sort_keys=True).encode() + b"\n")

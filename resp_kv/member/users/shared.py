@@ -96,7 +96,8 @@ class SharedUsers(PeerProtocol):
     def loaded(self) -> None:
         """ACL LOAD has replaced the users here. They count as saved, but no other node's file is written."""
         self.changed([*self.users.by_name, *map(as_bytes, names_in(self.user_set.values()))])
-        self.saved.sources.note_load()
+        self.saved.sources.note_load(self.users.loaded_text)
+        self.saved.emptied.note_load()
         keys = [key for key in self.user_set.live if key.startswith((LOGIN, RIGHTS, DELETED))]
         if self.saved.sources.values()[DEFAULT_LOGIN] != self.user_set.rules_of(DEFAULT_LOGIN):
             self.save_default_without_line()

@@ -14,9 +14,11 @@ from resp_kv.config.choices import UserChoices
 from resp_kv.config.config import Config
 from resp_kv.config.contradictions import unmet_levels
 from resp_kv.config.loader import ConfigurationError, Setting
+from resp_kv.printable import printable
 from resp_kv.shell.user_file import read_users, save_users
-from resp_kv.users.files import UsersError
+from resp_kv.users.files import UsersError, lines_in, words_of
 from resp_kv.users.levels import DIRECTIVE, Levels, level_values, levels_in
+from resp_kv.users.origins import ACL_FILE, MAIN_FILE, ByFile, keys_of
 from resp_kv.users.users import Users
 from resp_kv.users.versions import (
     DEFAULT_LOGIN,
@@ -40,6 +42,7 @@ class UserSources:
     def __init__(self, node: Any) -> None:
         self.config, self.commands, self.users = node.config, node.commands, node.users
         self.digest: str = self.config.get(REQUIREPASS)
+        self.password_file = self.file_of_password(self.config.access)
         self.settings: list[Setting] = self.config.users
         self.acl_text: bytes = self.users.loaded_text
         self.channels: str = self.config.get("acl-pubsub-default")
@@ -47,9 +50,47 @@ class UserSources:
 
     def values(self) -> Values:
         """Return what a start with these sources would find. Raises UsersError."""
+        return self.user_values(self.acl_text) | level_values(self.levels)
+
+    def user_values(self, acl_text: bytes) -> Values:
         config = config_with(self.digest, self.settings, aclfile=self.config.get("aclfile"),
                              acl_pubsub_default=self.channels)
-        return values_of(Users(config, self.commands, {}, lambda: self.acl_text)) | level_values(self.levels)
+        return values_of(Users(config, self.commands, {}, lambda: acl_text))
+
+    def by_file(self, acl_text: bytes | None = None) -> ByFile:
+        """Return the values that each file defines, or would with this aclfile. Raises UsersError.
+
+        An included file that has other directives is not empty while any file has users."""
+        text = self.acl_text if acl_text is None else acl_text
+        values = self.user_values(text)
+        names = [(ACL_FILE, words[1]) for _, words in lines_in(text)]
+        names += [(self.file_of(setting), words_of(setting)[0]) for setting in self.settings]
+        included = set().union(*self.config.sources.values()) - {None, self.config.path}
+        files: ByFile = {path: {} for path in sorted(included) if names}
+        if self.password_file:
+            files[self.password_file] = {REQUIREPASS: values[REQUIREPASS]}
+        for file, name in names:
+            files.setdefault(file, {}).update({key: values[key] for key in keys_of(name)})
+        return files
+
+    def file_of(self, setting: Setting) -> str:
+        return MAIN_FILE if setting.path in (None, self.config.path) else str(setting.path)
+
+    def file_of_password(self, settings: list[Setting]) -> str:
+        """Return the file of the requirepass that counts among these settings, or "" if they have none."""
+        return next((self.file_of(one) for one in reversed(settings) if one.name == REQUIREPASS), "")
+
+    def name_of(self, file: str) -> str:
+        """Return how a message names a file of `by_file`."""
+        names = {ACL_FILE: self.config.path_of("aclfile") or "the former aclfile",
+                 MAIN_FILE: self.config.path or "the configuration"}
+        return str(printable(names.get(file, file)))
+
+    def is_acl_file_filled(self) -> bool:
+        """Return whether the aclfile has more than comments by now, loaded or not."""
+        with contextlib.suppress(UsersError):
+            return bool(self.config.get("aclfile") and lines_in(read_users(self.config)))
+        return False
 
     def edited_ms(self, key: str = "") -> int:
         """Return when the sources of a key, or of all users, were last changed. Those that are no files
@@ -66,9 +107,9 @@ class UserSources:
                 times_ms.append(os.stat(path).st_ctime_ns // 1_000_000 + FILE_TIME_LAG_MS)
         return min(now_ms, max(times_ms, default=now_ms))
 
-    def note_load(self) -> None:
-        """ACL LOAD has read the file."""
-        self.acl_text = self.users.loaded_text
+    def note_load(self, text: bytes) -> None:
+        """ACL LOAD has read this from the file."""
+        self.acl_text = text
 
     def note_save(self) -> None:
         """ACL SAVE has written the present users."""
@@ -116,6 +157,7 @@ class UserSources:
             raise UsersError(str(error)) from None
         if None not in self.config.sources.get(REQUIREPASS, ()):
             self.digest = config.get(REQUIREPASS)
+            self.password_file = self.file_of_password(found)
         arguments = [one for one in self.settings if one.is_argument]
         self.settings = user_lines.in_force(config.users + arguments)
 

@@ -5,6 +5,7 @@ original drops them. Open it like any engine's directory.
 """
 
 from engine.errors import EngineError
+from engine.files.empty_folder import content_among
 from engine.files.file_names import table_name
 from engine.files.manifest import Manifest, State
 
@@ -13,7 +14,7 @@ def write_checkpoint(workplace, version, target):
     """Of the tables of a Version. `target` must be empty or not exist, on the same file system."""
     disk = workplace.disk
     disk.make_directory(target)
-    if disk.list(target):
+    if content_among(disk.list(target)):
         raise EngineError(f"{target} is not empty")
     tables = version.tables()
     for table in tables:

@@ -32,6 +32,7 @@ from engine.engine import Engine
 from engine.entries.record import Record
 from engine.errors import DamagedFile, DirectoryInUse, EngineError, UnknownFormat
 from engine.files.disk import Disk
+from engine.files.empty_folder import content_among
 from engine.files.file_names import CURRENT, LOCK, numbers_of, segment_name, table_name
 from engine.files.manifest import (
     FORMAT,
@@ -111,7 +112,7 @@ def salvage_directory(source, target, options=None, disk=None):
     Raises DirectoryInUse, EngineError (the target is not empty), and what opening and writing the target
     raises."""
     disk = disk or Disk()
-    if disk.exists(target) and disk.list(target):
+    if disk.exists(target) and content_among(disk.list(target)):
         raise EngineError(f"{target} is not empty")
     lock = disk.lock(f"{source}/{LOCK}") if disk.exists(f"{source}/{LOCK}") else None
     if lock is None and disk.exists(f"{source}/{LOCK}"):

@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO
 
+from engine.files.empty_folder import content_among
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.files.leftovers import try_lock
 from resp_kv.shell.unfinished_folder import MARK
@@ -83,7 +84,8 @@ def moved_names(folder: Path, mark: BinaryIO) -> list[str]:
     """Return the names that `move_up` has put into the folder."""
     mark.seek(0)
     listed = set(map(os.fsdecode, mark.read().split(b"/")[:-1]))
-    return [name for name in os.listdir(folder) if name in listed and not (folder / STAGE / name).exists()]
+    return [name for name in content_among(os.listdir(folder))
+            if name in listed and not (folder / STAGE / name).exists()]
 
 
 def undo(folder: Path, mark: BinaryIO) -> None:
@@ -99,7 +101,7 @@ def undo(folder: Path, mark: BinaryIO) -> None:
 
 
 def check_empty(folder: Path, *besides: str) -> None:
-    if folder.exists() and (not folder.is_dir() or set(os.listdir(folder)) - {*besides}):
+    if folder.exists() and (not folder.is_dir() or set(content_among(os.listdir(folder))) - {*besides}):
         raise Failure(f"{folder} is not empty: choose another folder, or move away what is there")
 
 

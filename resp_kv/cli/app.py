@@ -19,6 +19,7 @@ from resp_kv.cli import clock as clocks
 from resp_kv.cli import from_redis, inspection, pod, serving
 from resp_kv.cli.backups import commands as backups
 from resp_kv.cli.command_line import hide_secrets
+from resp_kv.cli.connecting.urls import split_url
 from resp_kv.cli.destinations import check_file, check_folder
 from resp_kv.cli.failure import Failure, told
 from resp_kv.cli.local import cluster as local_cluster
@@ -311,6 +312,7 @@ def import_(
     elif source == "-" or Path(source).exists():
         loading.import_file(source, target, db, as_json, delete=delete)
     else:
+        split_url(target)                  # a space may have made the end of its password the source
         raise Failure(f"there is no file {source}. To copy from a running server, write redis://HOST:PORT")
 
 

@@ -12,7 +12,7 @@ from resp_kv.config.secrets import SECRET
 
 ARG_START = 48 - 3               # fields of /proc/self/stat, see proc(5), behind the program's name
 NAMES = frozenset(map(str.encode, SECRET | {"password"}))
-INSIDE_A_WORD = re.compile(rb"(?<=://)[^\0/]+(?=@)")
+INSIDE_A_WORD = re.compile(rb"(?<=://)(?:[^\0/]*:[^\0]*|[^\0/]+)(?=@)|(?<=[?&]password=)[^\0]+")
 
 
 def hide_secrets() -> None:

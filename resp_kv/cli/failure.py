@@ -6,6 +6,7 @@ import os
 import sys
 
 from resp_kv.cli.output import escape, say
+from resp_kv.cli.url_passwords import without_passwords
 
 
 class Failure(Exception):
@@ -30,4 +31,5 @@ def told(as_json=False):
 
 def complain(text, as_json):
     """On standard error."""
+    text = without_passwords(text, sys.argv[1:])
     say(json.dumps({"error": text}) if as_json else f"resp-kv: {text}", file=sys.stderr)

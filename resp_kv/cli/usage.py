@@ -14,10 +14,14 @@ import sys
 import typer
 from typer.core import TyperGroup
 
+from resp_kv.cli.connecting.urls import PERCENT_ENCODING
 from resp_kv.cli.failure import complain
 from resp_kv.cli.output import escape_lines
+from resp_kv.cli.url_passwords import may_be_split, without_passwords
 
 OF_THE_PARSER = 2
+SPLIT_URL = ("the command line has a mistake, which is not shown because it may be a part of a password. "
+             f"{PERCENT_ENCODING}, and %20 for a space")
 
 
 class Commands(TyperGroup):
@@ -70,9 +74,17 @@ def own_exit_code():
         yield
     except Exception as error:             # typer does not export the class of its usage errors
         if not isinstance(error, typer.Exit) and getattr(error, "exit_code", 0) == OF_THE_PARSER:
+            hide_passwords(error)
             if "--json" in sys.argv:
                 complain(error.format_message(), as_json=True)  # type: ignore[attr-defined]
                 raise typer.Exit(os.EX_USAGE) from None
             error.exit_code = os.EX_USAGE  # type: ignore[attr-defined]
             error.message = escape_lines(error.message)  # type: ignore[attr-defined]
         raise
+
+
+def hide_passwords(error):
+    """The parser's errors repeat the words that it refuses."""
+    error.message = without_passwords(error.message, sys.argv[1:])
+    if may_be_split(sys.argv[1:]):
+        error.format_message = lambda: SPLIT_URL

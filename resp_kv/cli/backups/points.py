@@ -41,7 +41,7 @@ def show(url, as_json):
     """All backups, a line each."""
     target = Target(url)
     rows = [row_of(backup, period) for backup, period in periods_of(target, with_documents(target))]
-    tell(as_json, rows, "\n".join(map(line_of, rows)) or f"there is no backup in {url}")
+    tell(as_json, rows, "\n".join(map(line_of, rows)) or f"there is no backup in {target.url}")
 
 
 def periods_of(target: Target, backups: list[Backup]) -> Iterator[tuple[Backup, Period | None]]:

@@ -21,8 +21,10 @@ import secrets
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from resp_kv.cli.backups.location import BUCKET_PROTOCOLS, location_of
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import shell_word
+from resp_kv.cli.url_passwords import without_passwords
 
 FORMAT = 2                     # 1 had tables alone: no log, and no hlc
 PARTIAL_FORMAT = 3             # of a backup that lacks members, which earlier releases would restore wrongly
@@ -31,7 +33,6 @@ PIECE_BYTES = 1 << 20
 RUNNING = "running"
 BACKUP_NAME = re.compile(r"(\d[\dT.-]*Z)\.json")
 PENDING_NAME = re.compile(r"pending-[0-9a-f]{16}\.json")
-BUCKET_PROTOCOLS = frozenset({"s3", "s3a", "gs", "gcs", "abfs", "az", "oss"})
 
 
 class Stored(NamedTuple):
@@ -74,19 +75,21 @@ def lineage_of(cluster_id: str | None) -> str:
 
 
 class Target:
-    """Whatever goes wrong with the place is a Failure."""
+    """Whatever goes wrong with the place is a Failure. `url` is without its password."""
 
     def __init__(self, url):
+        location, options = location_of(url)
+        self.given, url = url, without_passwords(url, [url])
         scheme, colon, rest = url.partition(":")
         if colon and scheme in BUCKET_PROTOCOLS and not rest.startswith(("//", ":")):
             raise Failure(f"{url} is not a valid backup destination: write {scheme}://BUCKET/FOLDER")
         try:
             import fsspec
-            self.files, self.root = fsspec.url_to_fs(url, use_listings_cache=False)
+            self.files, self.root = fsspec.url_to_fs(location, use_listings_cache=False, **options)
         except ImportError as error:
             raise Failure(f"{url} needs another package: {error}") from None
         except (ValueError, OSError) as error:
-            raise Failure(f"{url} is not a valid backup destination: {error}") from None
+            raise Failure(f"{url} is not a valid backup destination: {self.cause_of(error)}") from None
         self.url, protocol = url, self.files.protocol
         self.in_bucket = (protocol if isinstance(protocol, str) else protocol[0]) in BUCKET_PROTOCOLS
         if self.in_bucket:
@@ -116,7 +119,10 @@ class Target:
         except Failure:
             raise
         except Exception as error:         # each store has its own, such as for missing credentials
-            raise Failure(f"cannot use {self.url}: {error}") from None
+            raise Failure(f"cannot use {self.url}: {self.cause_of(error)}") from None
+
+    def cause_of(self, error: Exception) -> str:
+        return without_passwords(str(error), [self.given])
 
     # -- backups ------------------------------------------------------------------------------
 

@@ -42,7 +42,7 @@ def verify(url: str, name: str, scratch: Path | None, as_json: bool) -> None:
         target.read(name)                  # which says what there is instead
     points = list(points_to_check(target, name))
     if not points:
-        raise Failure(f"there is no backup in {url}")
+        raise Failure(f"there is no backup in {target.url}")
     results = []
     for number, point in enumerate(points, 1):
         results.append(result := check(target, point, scratch))

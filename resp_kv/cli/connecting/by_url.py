@@ -7,6 +7,7 @@ from typing import Any
 from redis import AuthenticationError, ConnectionPool, RedisError, ResponseError, SSLConnection
 from redis import ConnectionError as RedisConnectionError
 from redis import TimeoutError as RedisTimeoutError
+from redis.connection import parse_url
 from redis.exceptions import NoPermissionError
 
 from resp_kv.cli.connecting import environment
@@ -14,6 +15,7 @@ from resp_kv.cli.connecting.causes import Address, Remedies, network_cause, tls_
 from resp_kv.cli.connecting.environment import TlsFiles
 from resp_kv.cli.connecting.node_connection import NodeConnection, SharedContext
 from resp_kv.cli.connecting.tls_ports import INFO, TlsPorts
+from resp_kv.cli.connecting.urls import split_url, unquoted
 from resp_kv.cli.failure import Failure
 
 ASK_S = 5.0
@@ -23,6 +25,14 @@ REMEDIES = Remedies(
     certificate="add ssl_certfile=FILE&ssl_keyfile=FILE to the URL, or set RESP_KV_CERT and RESP_KV_KEY")
 
 Options = Mapping[str, Any]                # of redis-py's connections
+
+
+def options_in(text: str) -> dict[str, Any]:
+    """Return the options that a URL gives. Raises Failure and ValueError."""
+    url = split_url(text)
+    options: dict[str, Any] = parse_url(url.without_login)  # type: ignore[no-untyped-call]
+    login = {"username": url.user, "password": url.password}
+    return options | {name: unquoted(value) for name, value in login.items() if value}
 
 
 def choose_login(options: Options, *, is_source: bool) -> dict[str, str]:

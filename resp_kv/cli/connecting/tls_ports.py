@@ -94,6 +94,6 @@ def field(pattern: str, info: str) -> str:
 def split_address(address: str) -> Address:
     """Raises Failure unless it is HOST:PORT."""
     host, _, port = address.rpartition(":")
-    if "/" in address or not port.isdecimal() or int(port) > PORT_MAX:
+    if set(address) & set("/@?#") or not port.isdecimal() or int(port) > PORT_MAX:
         raise Failure("write the address as HOST:PORT, such as 127.0.0.1:6379")
     return host.strip("[]") or "127.0.0.1", int(port)

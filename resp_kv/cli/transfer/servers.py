@@ -9,12 +9,20 @@ from contextlib import suppress
 from functools import cached_property
 from typing import Any
 
-from redis import Connection, ConnectionPool, Redis, RedisError, ResponseError, SSLConnection
-from redis.connection import parse_url
+from redis import (
+    AuthenticationError,
+    Connection,
+    ConnectionPool,
+    Redis,
+    RedisError,
+    ResponseError,
+    SSLConnection,
+)
 from redis.exceptions import AskError, NoPermissionError
 
 from resp_kv.cli.connecting import environment
-from resp_kv.cli.connecting.by_url import TLS_OPTIONS, Members, cause_of, choose_login
+from resp_kv.cli.connecting.by_url import TLS_OPTIONS, Members, cause_of, choose_login, options_in
+from resp_kv.cli.connecting.urls import PERCENT_ENCODING
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.transfer.urls import database_in, shown
 from resp_kv.rdb.versions import REDIS_VERSIONS
@@ -36,8 +44,9 @@ class Server:
     def __init__(self, url: str, *, is_source: bool = False) -> None:
         self.database, self.name = database_in(url), shown(url)
         self.options: dict[str, Any] = {}
+        options: dict[str, Any] = {}
         try:
-            options = tls_checks(url) | parse_url(url)  # type: ignore[no-untyped-call]
+            options = tls_checks(url) | options_in(url)
             self.options = DEFAULTS | tls_files(url) | options | {"decode_responses": False}
             self.options |= choose_login(self.options, is_source=is_source)
             self.members = Members(self.options)
@@ -46,7 +55,9 @@ class Server:
             if is_tls(url) and self.is_resp_kv:
                 self.members.learn_tls_ports()
         except (RedisError, OSError, ValueError, TypeError) as error:
-            raise Failure(f"cannot reach {self.name}: {cause_of(error, self.options)}") from None
+            is_refused = isinstance(error, AuthenticationError) and "password" in options
+            raise Failure(f"cannot reach {self.name}: {cause_of(error, self.options)}"
+                          + f". {PERCENT_ENCODING}" * is_refused) from None
 
     def pool_of(self, database: int, address: Address | None = None, **more: Any) -> ConnectionPool:
         """Return connections to this server, or with the same login to the node at `address`."""

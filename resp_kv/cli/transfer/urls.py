@@ -7,28 +7,22 @@ redis-py takes a URL without a database, or with one that it cannot read, for da
 stands for all databases, and the second is refused.
 """
 
-import re
 from collections.abc import Collection
 from urllib.parse import parse_qs, urlsplit
 
+from resp_kv.cli.connecting.urls import split_url
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.output import escape
-
-PASSWORD_OPTION = re.compile(r"(?<=password=)[^&]*")
 
 
 def shown(url: str) -> str:
-    """Return the URL without its password."""
-    scheme, _, rest = PASSWORD_OPTION.sub("***", url).partition("://")
-    return escape(f"{scheme}://{rest.rpartition('@')[2]}")
+    """Return the URL without its password. Raises Failure."""
+    return split_url(url).name
 
 
 def database_in(url: str) -> int | None:
     """Return the database that the URL names, or None. Raises Failure if that is not clear."""
-    if "://" not in url:
-        raise Failure(f"write the address as a URL, such as {shown(f'redis://{url}')}")
     try:
-        parts = urlsplit(url)
+        parts = urlsplit(split_url(url).without_login)
     except ValueError as error:
         raise Failure(f"{shown(url)} is not a valid URL: {error}") from None
     words = parse_qs(parts.query, keep_blank_values=True).get("db", [])

@@ -1,8 +1,8 @@
-"""What to tell somebody whose application uses keys of several slots in a spread database.
+"""Advice that error replies, the log and the tools give in the same words.
 
-The CROSSSLOT error, the log and the tools all name the remedies in the order of their cost. A whole database
-takes a change of the URL, hash tags take a change of the application, and the standalone mode takes a new
-cluster.
+For keys of several slots in a spread database, they name the remedies in the order of their cost. A whole
+database takes a change of the URL, hash tags take a change of the application, and the standalone mode takes
+a new cluster.
 """
 
 CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot"
@@ -16,3 +16,10 @@ def cross_slot_remedies(whole_database: int | None, address: str = "HOST:PORT") 
         return f"Give the keys one {{tag}}, or {STANDALONE}"
     return (f"Use a whole database, such as redis://{address}/{whole_database}, where any keys work "
             f"together. Or give the keys one {{tag}}. If the client cannot choose a database, {STANDALONE}")
+
+
+def about_old_dump(path: str) -> str:
+    """Return one line about a file that a backup script would copy after BGSAVE."""
+    return (f"SAVE and BGSAVE are refused while {path} exists: resp-kv never writes that file, so a copy of "
+            "it is no backup. Move it out of the data folder, and take backups with `resp-kv backup`, "
+            "`resp-kv export` or `redis-cli --rdb` (docs/backup.md)")

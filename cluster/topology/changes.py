@@ -23,6 +23,7 @@ from cluster.versions.hlc import actor_of
 from cluster.versions.writers import names_of
 
 RECOVERY_LEAP = 1000
+RISK = ", which can lose acknowledged writes"      # of a forced removal; a node that leaves hands all over
 WEIGHT_MIN = 1e-9              # as in node-weight; far below it floating point cannot divide the shares
 
 
@@ -119,7 +120,7 @@ def removed(document, number, force=False):
     following = claimed(document, **standing_as(document, number, DEAD))
     if not force:
         check_majorities(following, forced("KV.REMOVE", document, number))
-        check_copies(document, following, forced("KV.REMOVE", document, number))
+        check_copies(document, following, forced("KV.REMOVE", document, number), RISK)
     return following
 
 
@@ -133,7 +134,7 @@ def replaced(document, number, newcomer):
             for where in document.assignments]
     following = claimed(document, rows, **standing_as(document, number, DEAD))
     check_majorities(following, forced("KV.REMOVE", document, number))
-    check_copies(document, following, forced("KV.REMOVE", document, number))
+    check_copies(document, following, forced("KV.REMOVE", document, number), RISK)
     return following
 
 
@@ -261,13 +262,13 @@ def forced(name, document, number):
     return f"{name} {member.ip}:{member.port} FORCE"
 
 
-def check_copies(document, following, override):
+def check_copies(document, following, override, risk=""):
     """Fewer copies than there shall be are an accident, unless somebody says that they are not."""
     before, after = min(map(len, document.target)), min(map(len, following.target))
     if after < before:
         raise Refused(f"{copies_in(document.replication)} copies of each key are wanted, and the machines "
                       f"that are left have room for {after}: add a node first, or lower the replication "
-                      f"factor. To go on with fewer copies: {override}")
+                      f"factor. To go on with fewer copies{risk}: {override}")
 
 
 def check_majorities(document, override):

@@ -8,8 +8,8 @@
 # the master name mymaster. They name the containers' addresses, so their port is not published.
 #
 # The nodes act as one Redis (cluster-standalone yes), which is what Sentinel clients expect. Write "no" before the
-# first start to spread database 0 over the nodes, and to let cluster clients in this network connect; they are
-# sent to port 7379. Volumes that were made with "no" keep that value.
+# first start to spread database 0 over the nodes, and to let cluster clients in this network connect; then add
+# --cluster-client-port, "7379" for them. Volumes that were made with "no" keep that value.
 
 name: resp-kv
 
@@ -43,7 +43,7 @@ services:
       serve, --dir, /data, --bind, 0.0.0.0, --requirepass, "${PASSWORD:?}",
       --cluster-enabled, "yes", --cluster-standalone, "yes", --cluster-secret, "${CLUSTER_SECRET:?}",
       --cluster-seeds, "node-1:16379 node-2:16379 node-3:16379", --sentinel-port, "26379",
-      --sentinel-read-port, "8379", --cluster-client-port, "7379", --cluster-shared-users, "yes"]
+      --sentinel-read-port, "8379", --cluster-shared-users, "yes"]
   node-2:
     <<: *node
     hostname: node-2

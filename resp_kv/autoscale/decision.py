@@ -165,7 +165,7 @@ def _hindrance(policy, past, sight, dc, now_s, grows, for_disk):
     """Why not now, or "". A disk that fills up does not wait for proofs: they need space themselves."""
     missing = [address for address in sight.down if address not in sight.left]
     if missing:
-        return f"{', '.join(missing)} is down, and must come back or be taken out with KV.REMOVE first"
+        return f"{', '.join(missing)} is down, and must come back, be replaced or be removed first"
     if sight.left:
         return (f"{', '.join(sight.left)} was leaving, has handed over its data and is down: it is forgotten "
                 "after a quarter of an hour, or at once with KV.REMOVE")

@@ -1,7 +1,8 @@
 """The `resp-kv` command; `resp-kv --help` lists what follows it.
 
 `serve` reads its own arguments, because they are redis-server's and not options that a parser of
-options could know. Whatever is wrong ends in one line on standard error and exit code 1.
+options could know. Whatever is wrong ends in one line on standard error and exit code 1,
+or 64 for a mistake on the command line.
 """
 
 import json
@@ -17,11 +18,12 @@ import resp_kv
 from resp_kv.cli import autoscale as autoscaling
 from resp_kv.cli import clock as clocks
 from resp_kv.cli import from_redis, inspection, pod, serving
+from resp_kv.cli.address_options import address_list
 from resp_kv.cli.backups import commands as backups
 from resp_kv.cli.command_line import hide_secrets
 from resp_kv.cli.connecting.urls import split_url
 from resp_kv.cli.destinations import check_file, check_folder
-from resp_kv.cli.failure import Failure, told
+from resp_kv.cli.failure import Failure, UsageFailure, told
 from resp_kv.cli.local import cluster as local_cluster
 from resp_kv.cli.local.layout import Wish
 from resp_kv.cli.output import say, tell
@@ -297,11 +299,12 @@ def import_(
     )
 
     if (switch or detach) and (not follow or (detach and (switch or delete))):
-        raise Failure("--switch and --detach need --follow, and --detach takes neither --switch nor --delete")
+        raise UsageFailure(
+            "--switch and --detach need --follow, and --detach takes neither --switch nor --delete")
     if start_over and (not follow or detach):
-        raise Failure("--start-over needs --follow, and does not go with --detach")
+        raise UsageFailure("--start-over needs --follow, and does not go with --detach")
     if follow and "://" not in source:
-        raise Failure("--follow needs a running server: write redis://HOST:PORT")
+        raise UsageFailure("--follow needs a running server: write redis://HOST:PORT")
     if follow:
         from resp_kv.cli.transfer.follow import command, replacing
 
@@ -349,7 +352,8 @@ def autoscale(
         Path, typer.Option("--dir", help="Folder of a cluster that resp-kv local has made.")
     ] = Path("./data/local"),
     at: Annotated[
-        str, typer.Option("--at", metavar="HOST:PORT,...", help="Nodes to ask first.")] = "",
+        str, typer.Option("--at", metavar="HOST:PORT,...", callback=address_list,
+                          help="Nodes to ask first.")] = "",
     password: Annotated[str, typer.Option("--password", envvar="REDISCLI_AUTH",
                                           help="Of the default user.")] = "",
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only say what would be done.")] = False,

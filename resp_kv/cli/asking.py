@@ -12,7 +12,7 @@ TLS_PORTS, and later connections to a member go to its TLS port.
 import contextlib
 import os
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from resp_kv.cli.connecting import environment
@@ -60,6 +60,11 @@ class Fields(dict):
 
     def __missing__(self, name):
         raise too_old(self.address, f"does not report {name}")
+
+
+def sentence_in(info: Mapping[str, str], name: str) -> str:
+    """Return a field of INFO, or "", with the commas and equals signs that INFO has escaped."""
+    return info.get(name, "").replace(r"\x2c", ",").replace(r"\x3d", "=")
 
 
 def too_old(address, lack):

@@ -9,8 +9,7 @@ from resp_kv.autoscale.observer import Observer
 from resp_kv.autoscale.policy import PolicyError, read
 from resp_kv.autoscale.scaler import Autoscaler, CannotChange
 from resp_kv.cli.asking import Connection
-from resp_kv.cli.connecting.tls_ports import split_address
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.failure import Failure, UsageFailure
 from resp_kv.cli.local.scaling import LocalNodes
 from resp_kv.cli.output import tell
 
@@ -30,9 +29,7 @@ def autoscale(file: Path, folder: Path, at: str, password: str, dry_run: bool, a
     else:
         provisioner = stateful_sets(policy)
     if not at:
-        raise Failure("--at HOST:PORT is missing: a node of the cluster that can be asked")
-    for address in at.split(","):          # before any is shown or dialled: they may be the pieces of a URL
-        split_address(address)
+        raise UsageFailure("--at HOST:PORT is missing: a node of the cluster that can be asked")
     observer = Observer(
         policy, at.split(","),
         lambda address: Connection(address, password, ASK_S), (Failure,), provisioner.shares_disk)

@@ -10,7 +10,15 @@ from resp_kv.cli.url_passwords import without_passwords
 
 
 class Failure(Exception):
-    """A line or more for the person at the terminal; the exit code is 1."""
+    """A line or more for the person at the terminal; the process then ends with `exit_code`."""
+
+    exit_code = 1
+
+
+class UsageFailure(Failure):
+    """The command line has a mistake that its parser cannot see."""
+
+    exit_code = os.EX_USAGE
 
 
 @contextlib.contextmanager
@@ -21,7 +29,7 @@ def told(as_json=False):
         yield
     except Failure as failure:
         complain(str(failure), as_json)
-        sys.exit(1)
+        sys.exit(failure.exit_code)
     except OSError as error:
         if not isinstance(error.filename, str | os.PathLike):
             raise

@@ -21,14 +21,15 @@ def explain(path, as_json=False):
     except ConfigurationError as error:
         raise Failure(str(error)) from None
     problems = problems_of(settings)
-    notes, in_use = [], []
+    notes, in_use, unmet = [], [], {}
     with suppress(ConfigurationError):     # the other lines contradict each other, which was told
         config = Config(unblamed(settings, problems))
         problems += obstacles(config)
         notes, in_use = config.notes, forecast.ports_in_use(config)
+        unmet = config.without_effect(config.get("processes") or processes.cores())
     good = unblamed(settings, problems)
-    without_effect = [*idle(good), *notes]
-    taken = sorted({setting.name for setting in good if counts(setting, notes)})
+    without_effect = [*idle(good, unmet), *notes]
+    taken = sorted({setting.name for setting in good if counts(setting, notes)} - unmet.keys())
     if as_json:
         print(json.dumps({"starts": not problems, "problems": problems, "without_effect": without_effect,
                           "as_in_redis": taken, "ports_in_use": in_use}))
@@ -72,10 +73,11 @@ def counts(setting, notes):
     return setting.name == "user" or (row is not None and not row.accepted)
 
 
-def idle(settings):
+def idle(settings, unmet):
     names = dict.fromkeys([setting.name for setting in settings])
-    return [f"{name}: {DIRECTIVES[name].sentence}" for name in names
-            if name in DIRECTIVES and DIRECTIVES[name].accepted]
+    accepted = {name: DIRECTIVES[name].sentence for name in names
+                if name in DIRECTIVES and DIRECTIVES[name].accepted}
+    return [f"{name}: {reason}" for name, reason in (unmet | accepted).items()]
 
 
 def show(title, lines):

@@ -28,6 +28,7 @@ from typing import Annotated, Any
 import typer
 
 from resp_kv.cli import departure
+from resp_kv.cli.address_options import one_address
 from resp_kv.cli.asking import Connection, LoginRefused, MissingRight
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import say
@@ -53,8 +54,8 @@ def prepare(folder: Folder) -> None:
 @app.command()
 def stop(
     folder: Folder,
-    at: Annotated[str, typer.Option("--at", metavar="HOST:PORT", help="The node of this pod.")]
-    = "127.0.0.1:6379",
+    at: Annotated[str, typer.Option("--at", metavar="HOST:PORT", callback=one_address,
+                                    help="The node of this pod.")] = "127.0.0.1:6379",
     password: Annotated[str, typer.Option("--password", envvar="REDISCLI_AUTH")] = "",
     wait_s: Annotated[int, typer.Option(
         "--wait", envvar="RESP_KV_STOP_WAIT", metavar="SECONDS", min=0,

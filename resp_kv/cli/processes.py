@@ -29,9 +29,10 @@ from resp_kv.cli.local.node import PROGRAM
 from resp_kv.cli.pidfd import pidfd_open, send_signal
 from resp_kv.cli.signals import Signals, how_it_ended
 from resp_kv.config.addresses import bus_port
+from resp_kv.config.directives import DIRECTIVES
 from resp_kv.shell import early_signals, pidfile
 from resp_kv.shell.logs import open_again
-from resp_kv.shell.processes.start import RECORD_VARIABLE, new_record
+from resp_kv.shell.processes.start import RECORD_VARIABLE, new_record, place
 from resp_kv.shell.sizing.cgroups import cpu_quota
 from resp_kv.shell.sizing.limits import PROCESSES_VARIABLE
 from resp_kv.shell.tls import FILES
@@ -41,6 +42,7 @@ log = logging.getLogger("resp_kv.processes")
 AGAIN_S, AGAIN_S_MAX = 0.5, 30.0         # before one is started that has died again, twice as long each time
 WELL_S = 60.0                            # one that has run for so long is not failing again and again
 STOP_S = 60.0
+FIRST_ONLY = ("unixsocket", "unixsocketperm", "console-port", "console-bind")
 PR_SET_PDEATHSIG = 1                     # see prctl(2)
 
 
@@ -64,10 +66,6 @@ def cores(root=Path("/")):
     """Those that this process may use: a container may have a part of the machine."""
     usable = len(os.sched_getaffinity(0))
     return max(1, min(usable, int(cpu_quota(root) or usable)))
-
-
-def place(folder, number):
-    return folder if number == 1 else folder / f"process-{number}"
 
 
 def numbers_in(folder):
@@ -225,7 +223,7 @@ def changes(config, folder, number, count):
     elif number > 1:
         own["cluster-seeds"] = f"{host}:{bus_port(config.get)}"
     if number > 1:
-        own["unixsocket"], own["console-port"] = "", "0"
+        own.update({name: DIRECTIVES[name].default for name in FIRST_ONLY})
         for name in ("metrics-port", "sentinel-port", "sentinel-announce-port", "cluster-client-port",
                      "cluster-announce-client-port", "sentinel-read-port", "sentinel-announce-read-port"):
             if config.get(name):

@@ -15,10 +15,10 @@ from functools import partial
 from resp_kv.cli import processes
 from resp_kv.cli.command_line import hide_secrets
 from resp_kv.cli.departure import has_left
-from resp_kv.cli.failure import Failure, told
+from resp_kv.cli.failure import Failure, UsageFailure, told
 from resp_kv.cli.output import say
 from resp_kv.config import config as configuration
-from resp_kv.config.loader import ConfigurationError, load, standard_input
+from resp_kv.config.loader import ArgumentError, ConfigurationError, load, standard_input
 from resp_kv.shell import early_signals, forecast, preflight, rehearsal
 from resp_kv.shell.host import RESTART
 from resp_kv.shell.logs import start_logging
@@ -47,13 +47,14 @@ def serve(arguments: list[str]) -> None:
     config, place = _configuration(arguments, is_trial)
     count = processes.wanted(config)
     run = partial(processes.run, count=count) if count > 1 else partial(_server(), piped=piped, place=place)
+    notes = config.notes + (config.warnings(count) if place is None else [])     # once for all processes
     if is_trial:
-        return _try_files(config)
+        return _try_files(config, notes)
     try:
         start_logging(config)
     except OSError as error:
         raise Failure(f"cannot write the log {error.filename} (logfile): {error.strerror}") from None
-    for note in config.notes:
+    for note in notes:
         log.warning("%s", note)
     try:
         preflight.check(config)
@@ -81,14 +82,18 @@ def _configuration(arguments, is_trial):
         if start.is_watched(settings) and (not is_trial or start.inherited_descriptors()):
             return start.join(settings, lambda folder, number: has_left(processes.place(folder, number)))
         return configuration.from_settings(path, settings), None
+    except ArgumentError as error:
+        raise UsageFailure(error) from None
     except (ConfigurationError, OSError) as error:
         raise Failure(error) from None
 
 
-def _try_files(config):
+def _try_files(config, notes):
     if problems := [*forecast.obstacles(config), *date_problems(needed_certificates(config.get)),
                     *rehearsal.lost_secrets(config)]:
         raise Failure("\n".join(problems))
+    for note in notes:
+        say(f"warning: {note}")
     say("the configuration is valid")
 
 

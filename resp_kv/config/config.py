@@ -12,14 +12,16 @@ files keep the word, so a rewritten file has no number that the operator did not
 import fnmatch
 import logging
 import os
+import re
 from functools import cache
 
 from cluster.placement.databases import COUNT as DATABASE_COUNT
-from resp_kv.config import budgets, foreign, loader, paths, rewrite, user_lines
+from resp_kv.config import budgets, foreign, loader, paths, rewrite, sentinel_file, user_lines
 from resp_kv.config.contradictions import contradictions
 from resp_kv.config.directives import DIRECTIVES
 from resp_kv.config.kinds import FilePath, Folder, OrAuto, Overruled, WithoutEffect
-from resp_kv.config.loader import ConfigurationError, Setting
+from resp_kv.config.loader import ArgumentError, ConfigurationError, Setting
+from resp_kv.config.needs import lack_in
 from resp_kv.config.secrets import shown, without_secret
 from resp_kv.config.text import read_text
 from resp_kv.config.words import split_words
@@ -28,6 +30,7 @@ from resp_kv.errors import CommandError
 log = logging.getLogger("resp_kv.config")
 
 ACCESS = ("requirepass", "user", "user-consistency")
+TYPOGRAPHY = re.compile("[\u2018\u2019\u201c-\u201e\u00a0\u200b]")      # of text that was pasted from a page
 
 
 class Config:
@@ -47,17 +50,13 @@ class Config:
         self._unused = {}            # directives of Redis without a meaning here: name -> text
         if isinstance(settings, dict):
             settings = [Setting(name, (str(text),), name) for name, text in settings.items()]
-        self.notes, self.users, problems, skipped = [], [], [], []
+        self.notes, self.users, skipped = [], [], []
         self.sources = {}
         self.access = [setting for setting in settings if setting.name in ACCESS]
         self.rewrites = 0
         self._path_settings = {}     # directive that names a path -> its last setting
-        for setting in settings:
-            self.sources.setdefault(setting.name, set()).add(setting.path)
-            try:
-                self._start_with(setting, skipped)
-            except ValueError as error:
-                problems.append(f"{setting.where}: {error}")
+        refused = self._take(settings, skipped)
+        problems = [f"{setting.where}: {reason}" for setting, reason in refused]
         self._included_names = set(map(user_lines.name_of, user_lines.included(self.users, path)))
         self.users = user_lines.in_force(self.users)
         self._review_paths(problems)
@@ -74,7 +73,8 @@ class Config:
         if reason := self.why_too_small(1):
             problems.append(f"maxmemory {reason}")
         if problems:
-            raise ConfigurationError("\n".join(problems))
+            kind = ArgumentError if any(_is_usage(setting) for setting, _ in refused) else ConfigurationError
+            raise kind("\n".join(problems))
         self._system = budgets.SystemLimit()
         self.sizing = budgets.size(self._values, self._system)
 
@@ -93,6 +93,23 @@ class Config:
     def why_too_small(self, processes) -> str:
         """Return why so many processes cannot run in `maxmemory`, or ""."""
         return budgets.why_too_small(self._values, processes)
+
+    def without_effect(self, processes=1) -> dict[str, str]:
+        """Return {directive: reason} of those that differ from their default, and whose needs are not met
+        (needs.py). Several `processes` are a cluster."""
+        values = self._values | {"cluster-enabled": self._values["cluster-enabled"] or processes > 1}
+        implied = "cluster-whole-databases" if values["cluster-standalone"] else None
+        return {name: lack for name, row in DIRECTIVES.items()
+                if self._values[name] != self._defaults[name] and name != implied
+                and (lack := lack_in(values, row.needs))}
+
+    def warnings(self, processes=1) -> list[str]:
+        """Return a sentence for each reason of `without_effect`. None has a value or a semicolon."""
+        names = {}
+        for name, lack in self.without_effect(processes).items():
+            names.setdefault(lack, []).append(name)
+        return [f"{', '.join(some)} {'has' if len(some) == 1 else 'have'} no effect, since {lack}"
+                for lack, some in names.items()]
 
     def use_system_limit(self, system) -> None:
         """Size the node by a `budgets.SystemLimit` from now on."""
@@ -151,7 +168,7 @@ class Config:
                 raise _failed(name, f"{name} {wrong}")
         if reason := budgets.why_too_small(self._values | new, self._system.processes):
             raise _failed("maxmemory", f"maxmemory {reason}")
-        before = {name: self._values[name] for name in new}
+        before, warned = {name: self._values[name] for name in new}, self.warnings()
         self._values.update(new)
         changed = [name for name in new if new[name] != before[name] or DIRECTIVES[name].kind.is_reference]
         try:
@@ -161,6 +178,9 @@ class Config:
             self._apply(dict.fromkeys([*before, *self._resize()]))
             raise
         self._unused.update(unused)
+        for warning in self.warnings():
+            if warning not in warned:
+                log.warning("%s", warning)
 
     def adopt(self, name, value) -> None:
         """Take a typed value that the caller puts into effect itself: no subscriber is called."""
@@ -211,8 +231,24 @@ class Config:
             raise CommandError(f"ERR Rewriting config file: {error.strerror}") from None
         self.rewrites += 1
 
+    def _take(self, settings, skipped):
+        """Apply the settings. Return (setting, reason) for those with which the server cannot start."""
+        of_sentinel = [setting for setting in settings if setting.name == sentinel_file.DIRECTIVE]
+        refused = [(of_sentinel[0], sentinel_file.refusal(of_sentinel))] if of_sentinel else []
+        for setting in settings:
+            self.sources.setdefault(setting.name, set()).add(setting.path)
+            try:
+                if setting.name != sentinel_file.DIRECTIVE:
+                    self._start_with(setting, skipped)
+            except ValueError as error:
+                refused.append((setting, str(error)))
+        return refused
+
     def _start_with(self, setting, skipped):
         """ValueError when the server cannot start with this setting."""
+        if any(map(TYPOGRAPHY.search, setting.words)):
+            self.notes.append(f"{setting.where}: the value of {setting.name} has typographic quotes or an "
+                              "invisible space, which count as part of it")
         if setting.name == "user":
             self.users.append(setting)
             return
@@ -310,13 +346,23 @@ def _failed(given, reason):
     )
 
 
+def _is_usage(setting):
+    """Return whether a refused setting is a mistake of the command line. In all tools, a path that the system
+    cannot use is an ordinary failure."""
+    row = DIRECTIVES.get(setting.name)
+    return setting.is_argument and not (row and setting.words and isinstance(row.kind, FilePath | Folder))
+
+
 def _check_foreign(setting):
     """ValueError unless it is a directive of Redis that may be skipped."""
     try:
         reason = foreign.refusal(setting)
     except KeyError:
-        close = loader.nearest(setting.name, DIRECTIVES)
-        raise ValueError(f"unknown directive '{setting.name}', did you mean '{close}'?") from None
+        name, *rest = loader.JOINT.split(setting.name, maxsplit=1)
+        if rest:                     # it may be a password
+            raise ValueError(f"put a plain space between '{name}' and its value") from None
+        close = loader.nearest(name, DIRECTIVES)
+        raise ValueError(f"unknown directive '{name}', did you mean '{close}'?") from None
     if reason is not None:
         raise ValueError(f"'{shown(setting)}' cannot be kept: {reason}")
 

@@ -90,7 +90,9 @@ REFUSED = {
     "maxmemory-clients": (("0", "0%"), "maxclients and client-output-buffer-limit bound what clients take"),
     "min-replicas-to-write": (("0",), "write-consistency says how many replicas must take a write"),
     "rdma-port": (("0",), "clients connect by TCP or a Unix socket"),
-    "rename-command": ((), "commands keep their names, and none can be switched off"),
+    "rename-command": ((), "commands keep their names. Take the command away from users with an ACL rule "
+                           "instead, as `ACL SETUSER default -flushall` does, and save the users "
+                           "(docs/security.md)"),
     "replicaof": (("", "no one"), NO_REDIS_REPLICA),
     "socket-mark-id": (("0",), "sockets are not marked"),
     "supervised": (("no", "auto"), "systemd is not told when the server is ready; take Type=exec"),

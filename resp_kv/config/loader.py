@@ -13,6 +13,7 @@ the caller checks names and values, and uses `Setting.where` to say which line w
 
 import difflib
 import glob
+import os
 import re
 import sys
 from collections.abc import Iterable, Iterator
@@ -25,10 +26,15 @@ from resp_kv.config.words import UnbalancedQuotes, quoted, split_words
 INCLUDE_DEPTH_MAX = 16
 STANDARD_INPUT, COMMAND_LINE = "standard input", "command line"
 JOINED_OPTION = re.compile(r"--([\w-]+)=(.*)", re.DOTALL)
+JOINT = re.compile(r"(?<=\w)[=:\s]")           # what this format and others put between a name and its value
 
 
 class ConfigurationError(Exception):
     """One line for the operator: where, what is wrong, and what would be right."""
+
+
+class ArgumentError(ConfigurationError):
+    """The mistake is on the command line, not only in a file."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +66,8 @@ def load(arguments: list[str]) -> tuple[str | None, list[Setting]]:
         first, *arguments = arguments
         if first == "-":
             settings += parse(standard_input().split("\n"), STANDARD_INPUT)
+        elif first.startswith("-") and not os.path.exists(first):
+            raise ArgumentError(f"there is no option {first[:2]}: write directives as in --port 6380")
         else:
             path = first
             settings += read_file(path)
@@ -102,9 +110,9 @@ def parse_arguments(arguments: list[str]) -> Iterator[Setting]:
             if joined := JOINED_OPTION.fullmatch(argument):
                 name, *words = joined.groups()
             else:          # a shell that quoted too much: "--port 7000" in one word is taken apart
-                name, *words = _words_of(argument[2:], argument) or [""]
+                name, *words = _words_of(argument[2:], COMMAND_LINE, ArgumentError) or [""]
         elif name is None:
-            raise ConfigurationError(
+            raise ArgumentError(
                 f"'{argument}' is neither a configuration file nor a --directive"
             )
         else:
@@ -119,7 +127,7 @@ def nearest(name: str, known: Iterable[str]) -> str:
     return (difflib.get_close_matches(name, names, 1, cutoff=0.0) or names)[0]
 
 
-def _words_of(line, where):
+def _words_of(line, where, refusal=ConfigurationError):
     stripped = line.strip(" \t\r\n")
     if stripped.startswith("#"):
         return []
@@ -127,7 +135,7 @@ def _words_of(line, where):
         return split_words(stripped)
     except UnbalancedQuotes as error:
         # The rest of the line may be a password.
-        raise ConfigurationError(f"{where}: {error} behind '{stripped.split()[0]}'") from None
+        raise refusal(f"{where}: {error} behind '{JOINT.split(stripped)[0]}'") from None
 
 
 def _included(patterns, where, depth):

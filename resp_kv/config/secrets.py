@@ -3,6 +3,8 @@
 Those of Redis count as well: what somebody tries in vain is as secret as what works.
 """
 
+from resp_kv.config.words import quoted
+
 SECRET = frozenset(
     "cluster-old-secret cluster-secret masterauth primaryauth requirepass sentinel-requirepass "
     "tls-client-key-file-pass tls-key-file-pass user".split())
@@ -11,6 +13,8 @@ REDACTED = "(redacted)"
 
 def shown(setting) -> str:
     """A setting of the configuration as an error text may quote it."""
+    if setting.name == "rename-command" and any(setting.words[1:]):      # the new name serves as a password
+        return f"{setting.name} {quoted(setting.words[0])} {REDACTED}"
     return f"{setting.name} {REDACTED}" if setting.name in SECRET else str(setting)
 
 

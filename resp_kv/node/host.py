@@ -5,6 +5,8 @@ sockets use this one. A token is what a started piece of work answers with: it h
 and `error` (None or the text of what went wrong), and some work has a `value`.
 """
 
+from typing import NamedTuple
+
 
 class Token:
     """Work that was started. `done` is set last."""
@@ -23,6 +25,13 @@ class Timer:
 
     def cancel(self):
         self.callback = None
+
+
+class OldDump(NamedTuple):
+    """A file under the name `dbfilename`, and when it was written, in Unix seconds."""
+
+    path: str
+    written_s: int
 
 
 class Host:
@@ -61,6 +70,10 @@ class Host:
     def last_save_ms(self):
         """When everything was last known to be in tables."""
         return 0
+
+    def old_dump(self):
+        """Return the OldDump that stands in the way of SAVE and BGSAVE, or None."""
+        return None
 
     def note_saved(self):
         """Everything is in tables now."""

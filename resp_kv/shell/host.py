@@ -141,6 +141,9 @@ class ServerHost(Host):
 
     # -- storage ------------------------------------------------------------------------------
 
+    def old_dump(self):
+        return self.server.old_dumps.find()
+
     def note_saved(self):
         self.saved_ms = self.server.node.monotonic_ms
         self.last_save_s = (self.saved_ms - self.save_began_ms) // 1000

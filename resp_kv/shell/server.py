@@ -67,6 +67,7 @@ from resp_kv.shell.storage.footer import mend_footer
 from resp_kv.shell.storage.item_migration import migrate_items
 from resp_kv.shell.storage.keeping_disk import KeepingDisk
 from resp_kv.shell.storage.last_flush import flush_memtables, sync_all
+from resp_kv.shell.storage.old_dump import OldDumps
 from resp_kv.shell.storage.options import engine_options
 from resp_kv.shell.storage.reclaimer import Reclaimer
 from resp_kv.shell.storage.scrub import Scrub
@@ -115,6 +116,7 @@ class Server:
         if self.system_limits.address_bytes or 0 < config.sizing.limit_bytes <= FRUGAL_LIMIT_BYTES:
             make_threads_frugal()
         self.directory = config.get("dir")
+        self.old_dumps = OldDumps(config, place)
         self.output_limits = {}
         self.status = 0
         self.tasks = set()
@@ -148,6 +150,7 @@ class Server:
             raise CannotStart(f"cannot open the data in {self.directory}: {error}") from None
         if self.node.processes is not None:
             self.follow_processes()
+        self.old_dumps.find()
         self.listen()
         if self.cluster is not None:
             self.cluster.listen()

@@ -74,14 +74,41 @@ def test_a_node_of_three_gets_a_wrong_secret_and_then_dies(tmp_path):
             says("the cluster-secret differs", tool, "--at", asked)
             assert not re.search("cluster (remove|recover)", run(tool, "--at", asked)[1])
         cluster[2].kill()
-        advice = says("gone for good", "status", "--at", first)
+        advice = says("last resort", "status", "--at", first)
         code, refusal = run("cluster", "remove", last, "--at", first)
         assert code == 1 and refusal.endswith(advice.rpartition(": ")[2])
+        assert "can lose acknowledged writes" in advice and "can lose acknowledged writes" in refusal
         cluster[0].client().set("a", "1")
         assert last in paste(says("hints waiting", "status", "--at", first))
         assert "all partitions are in place" in paste(paste(advice))
         assert "keys have 2 of 3 copies" in run("doctor", "--at", first)[1]
         assert cluster[1].client().get("a") == b"1"
+
+
+def test_a_dead_node_of_three_is_replaced_and_a_fourth_brings_fallbacks(tmp_path):
+    def doctor():
+        return json.loads(run("doctor", "--json", "--at", first)[1])
+
+    with Cluster(tmp_path, *QUICK) as cluster:
+        first = at(cluster[0])
+        cluster[0].client().set("a", "1")
+        assert "sloppy-quorum" not in str(doctor())
+        with cluster.newcomer("fourth") as fourth:
+            settle(cluster[0], 4)
+            assert "set sloppy-quorum no" in str(doctor()["recommendations"])
+            assert "sloppy-quorum" not in str(doctor()["findings"])
+            paste(f"resp-kv cluster leave {at(fourth)} --at {first}")
+            settle(cluster[0], 3)
+        cluster[2].kill()
+        advice = says("gone for good", "status", "--at", first)
+        for tool in "status", "doctor":
+            said = run(tool, "--at", first)[1]
+            assert said.index("cluster replace") < said.index("can lose") < said.index("--force")
+        with cluster.newcomer("new") as new:
+            says(at(new), "cluster", "status", "--at", first)
+            paste(advice.replace("NEW_HOST:PORT", at(new)))
+            says("healthy", "status", "--at", first)
+            assert topology(cluster[0])["copies"] == 3 and new.client().get("a") == b"1"
 
 
 @pytest.mark.long

@@ -82,7 +82,7 @@ def test_damage_is_found_and_the_rest_is_still_checked(backups, number, suffix, 
 
 def test_wrong_requests_are_refused(backups, tmp_path):
     for words, said in (((tmp_path / "empty", "--verify"), "there is no backup"),
-                        ((backups, "--verify", "--name", "1Z"), "there is no backup 1Z"),
-                        ((backups, "--verify", "--keep", 1), "without --list"),
-                        ((backups, "--scratch", tmp_path), "need --verify")):
+                        ((backups, "--verify", "--name", "1Z"), "there is no backup 1Z")):
         assert said in run("backup", *words, code=1)
+    assert "without --list" in run("backup", backups, "--verify", "--keep", 1, code=64)
+    assert "need --verify" in run("backup", backups, "--scratch", tmp_path, code=64)

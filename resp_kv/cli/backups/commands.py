@@ -7,9 +7,10 @@ from typing import Annotated
 
 import typer
 
+from resp_kv.cli.address_options import member_name
 from resp_kv.cli.backups.target import Target
 from resp_kv.cli.destinations import check_folder
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.failure import UsageFailure
 from resp_kv.cli.local.layout import PORT
 from resp_kv.cli.output import say
 from resp_kv.cli.running.topology import HERE, At, Json, Password
@@ -36,9 +37,10 @@ def backup(
     from resp_kv.cli.backups import points, taking
 
     if verify and (shown or keep or every):
-        raise Failure("--verify checks the existing backups: run it without --list, --keep and --every")
+        raise UsageFailure(
+            "--verify checks the existing backups: run it without --list, --keep and --every")
     if (name or scratch) and not verify:
-        raise Failure("--name and --scratch need --verify")
+        raise UsageFailure("--name and --scratch need --verify")
     if shown:
         points.show(target, as_json)
     elif verify:
@@ -68,7 +70,8 @@ def restore(
     match: Annotated[str | None, typer.Option(help="With --to: keys such as 'user:*'.")] = None,
     scratch: Annotated[Path | None, typer.Option(
         show_default="$TMPDIR", help="With --to: a folder with room for the whole backup.")] = None,
-    node: Annotated[str, typer.Option(metavar="HOST:PORT", help="With a folder: this node alone.")] = "",
+    node: Annotated[str, typer.Option(metavar="HOST:PORT", callback=member_name,
+                                      help="With a folder: this node alone.")] = "",
     port: Annotated[int | None, typer.Option(
         min=1, max=55_000, help="First port of the backup's nodes on this machine.")] = None,
     as_json: Json = False,
@@ -81,11 +84,11 @@ def restore(
 
     selection = merging.Selection(db, tuple(key or ()), match)
     if bool(to) == bool(folder) or str(folder).startswith(("redis:", "rediss:", "unix:")):
-        raise Failure("give a destination: either --to redis://HOST:PORT, or a new folder")
+        raise UsageFailure("give a destination: either --to redis://HOST:PORT, or a new folder")
     if folder and (selection != merging.Selection() or scratch):
-        raise Failure("--db, --key, --match and --scratch need --to: a folder always gets everything")
+        raise UsageFailure("--db, --key, --match and --scratch need --to: a folder always gets everything")
     if to and node:
-        raise Failure("--node needs a folder: with --to, the keys of all nodes are restored")
+        raise UsageFailure("--node needs a folder: with --to, the keys of all nodes are restored")
     if destination := folder or scratch:
         check_folder(destination)
     target = Target(source)

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from urllib.parse import unquote_to_bytes
 
 from resp_kv.cli.connecting.tls_ports import PORT_MAX
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.failure import UsageFailure
 from resp_kv.cli.output import escape
 
 PERCENT_ENCODING = ("In a URL, special characters of a password need percent-encoding, such as %2F for /, "
@@ -60,18 +60,19 @@ class Url(NamedTuple):
 
 
 def split_url(text: str) -> Url:
-    """Raises Failure unless it is clear where the password ends."""
+    """Raises UsageFailure unless it is clear where the password ends."""
     found = URL.fullmatch(IGNORED.sub("", text))
     if found is None:
         address = text.rpartition("@")[2]
         example = escape(address) if re.fullmatch(r"[\w.-]+(:[0-9]+)?(/[0-9]+)?", address) else "HOST:PORT"
-        raise Failure(f"write the address as a URL, such as redis://{example}")
+        raise UsageFailure(f"write the address as a URL, such as redis://{example}")
     url = Url(*found.groups(""))
     if has_stray_at(url) or has_cut_option(url):
-        raise Failure(f"it is not clear where the password of a {url.scheme}:// URL ends. {PERCENT_ENCODING}")
+        raise UsageFailure(
+            f"it is not clear where the password of a {url.scheme}:// URL ends. {PERCENT_ENCODING}")
     place = ADDRESS.fullmatch(url.address)
     if place is None or int(place[1] or 0) > PORT_MAX:
-        raise Failure(f"a {url.scheme}:// URL has no valid HOST:PORT. {PERCENT_ENCODING}")
+        raise UsageFailure(f"a {url.scheme}:// URL has no valid HOST:PORT. {PERCENT_ENCODING}")
     return url
 
 

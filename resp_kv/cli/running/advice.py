@@ -20,6 +20,8 @@ ASK_S = 5.0
 CHANGE = re.compile(r"KV\.(LEAVE|REMOVE) (\S+)( FORCE)?$")
 STILL_RUNNING = re.compile(r"^(\S+)( is \w+): use KV\.LEAVE for a running node$")
 REMEDY = re.compile(r": add a node first|\. ")          # begins where the reason of a refusal ends
+LOST_MAJORITY = "are on dead members"                   # in the reason of a refusal
+REPLACEMENT = "docs/operate.md#replace-a-dead-machine"
 LISTED_NODE = "or id that KV.NODES shows"
 
 
@@ -42,24 +44,32 @@ class Adviser(NamedTuple):
         return CHANGE.sub(lambda found: self.command(
             f"cluster {found[1].lower()} {shlex.quote(found[2])}{' --force' if found[3] else ''}"), sentence)
 
-    def for_dead(self, address: str) -> str:
-        """Return what to do if a member never comes back; nothing while the topology cannot change."""
+    def for_dead(self, address: str, fact: str) -> list[str]:
+        """Return lines that begin with a fact about a member, and say what to do if it never comes back. The
+        way that loses nothing comes first. There is none while the topology cannot change."""
         if self.has_lost_majority():
-            return ""
+            return [f"{fact}."]
         refusal = refusal_of_removal(self.at, self.password, address, self.topology.get("epoch"))
         if not refusal:
-            return self.reworded(f"If it is gone for good: KV.REMOVE {address}")
-        reason = REMEDY.split(refusal)[0]
-        return self.reworded(
-            f"If it is gone for good, force its removal ({reason}): KV.REMOVE {address} FORCE")
+            return [self.reworded(f"{fact}. If it is gone for good, replace it ({REPLACEMENT}), or let the "
+                                  f"others rebuild its replicas: KV.REMOVE {address}")]
+        forced = self.reworded(
+            f"only as a last resort, force the removal of {address}, which can lose acknowledged writes "
+            f"({REMEDY.split(refusal)[0]}): KV.REMOVE {address} FORCE")
+        if LOST_MAJORITY in refusal:       # the cluster would refuse a replacement, too
+            return [f"{fact}. If its machine is gone for good, replace that, and start the node from its old "
+                    "data folder, even at another address", forced]
+        replace = self.command(f"cluster replace {shlex.quote(address)} NEW_HOST:PORT --watch")
+        return [f"{fact}. If it is gone for good, replace it ({REPLACEMENT}): start a node with its "
+                "configuration and an empty data folder. At the same address, that node refills itself. At "
+                f"another one, wait until it is listed as up, and run: {replace}", forced]
 
-    def for_obstacle(self, sentence: str) -> str:
-        """Return a sentence of `in-the-way`, with a removal that the cluster would accept."""
+    def for_obstacle(self, sentence: str) -> list[str]:
+        """Return a sentence of `in-the-way` as lines, with changes that the cluster would accept."""
         found = CHANGE.search(sentence)
         if found is None:
-            return sentence
-        fact = sentence[:found.start()].removesuffix(", or take it out: ")
-        return f"{fact}. {self.for_dead(found[2])}".rstrip()
+            return [sentence]
+        return self.for_dead(found[2], sentence[:found.start()].removesuffix(", or take it out: "))
 
     def for_missing_copies(self) -> Iterator[str]:
         """Say so if some keys have fewer copies than the replication factor, except on one server."""

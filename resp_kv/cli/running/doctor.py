@@ -10,12 +10,13 @@ import time
 from pathlib import Path
 
 from cluster.shipping.shipping import slowing_rate
-from resp_kv.advice import cross_slot_remedies
-from resp_kv.cli.asking import Connection
+from resp_kv.advice import about_old_dump, cross_slot_remedies
+from resp_kv.cli.asking import Connection, sentence_in
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import say
 from resp_kv.cli.running import access
 from resp_kv.cli.running.advice import NO_NODE
+from resp_kv.cli.running.conditions import for_spread_databases
 from resp_kv.cli.running.damage import advice_about_damage
 from resp_kv.cli.running.equivalence import meaning_of_setting
 from resp_kv.cli.running.imports import stopped_imports
@@ -25,6 +26,7 @@ from resp_kv.cli.running.one_redis import SETTINGS, of_whole_databases, whole_da
 from resp_kv.cli.running.placement import for_partitions, of_placement
 from resp_kv.cli.running.slow_commands import by_cause, lines_about_slow_commands, slow_commands_of
 from resp_kv.cli.running.status import ASK_S, ATTENTION, complaints, look
+from resp_kv.cli.running.unused_directives import advice_about_directives
 from resp_kv.cli.running.upgrade import next_step
 from resp_kv.cli.running.users import of_users
 from resp_kv.config import addresses
@@ -45,6 +47,8 @@ def doctor(at, password, as_json):
         sight = look(at, password)
         findings += complaints(sight)
         findings += stopped_imports(at, password) if sight.serves else ()
+        findings += of_old_dumps(sight.told)
+        recommendations += advice_about_directives(sight.told)
         for address, info in sight.told.items():
             try:
                 nodes.append(about(address, info, password))
@@ -75,6 +79,7 @@ def doctor(at, password, as_json):
         weakened, advised = of_whole_databases(sight, nodes)
         findings += weakened
         recommendations += advised
+        recommendations += for_spread_databases(sight, nodes)
         mixed, advised = of_mixed_use(sight, nodes)
         findings += mixed
         recommendations += advised
@@ -161,6 +166,12 @@ def is_one_server(nodes, members):
     machines = {member.get("server") for member in members.values()}
     return bool(nodes) and len(machines) == 1 and all(
         node["settings"].get("shared-port", "0") != "0" for node in nodes)
+
+
+def of_old_dumps(told):
+    for address, info in told.items():
+        if path := sentence_in(info, "old_dump_file"):
+            yield f"on {address}, {about_old_dump(path)}"
 
 
 def of_seeds(nodes, members):

@@ -30,7 +30,7 @@ def for_copies(copies: Mapping[str, int], members: Rows, settings: Rows) -> Iter
     if levels.intersection(LOCAL):
         yield from for_active_sites(copies, levels, settings)
     elif 2 * copies[largest] > total:
-        yield from for_standby(largest, total, members, settings)
+        yield from for_standby(largest, members)
     elif 2 * copies[largest] == total:
         halves = " or ".join(dc for dc, count in copies.items() if 2 * count == total)
         yield (f"give one data centre most of the copies, or spread them over three ({PAGE}). Now each write "
@@ -52,14 +52,11 @@ def has_global_user(settings: Mapping[str, str], copies: int) -> bool:
     return any(choices.write and is_majority(choices.write, copies) for choices in users.values())
 
 
-def for_standby(active: str, copies: int, members: Rows, settings: Rows) -> Iterator[str]:
+def for_standby(active: str, members: Rows) -> Iterator[str]:
     nodes = Counter(member["dc"] for member in members)
     if 2 * nodes[active] <= len(members):
         yield (f"run most nodes in {active}, which has most copies ({PAGE}#one-active-site-with-a-standby). "
                "Now a node that restarts there takes no writes while the other data centres are cut off")
-    if len(members) > copies and any(each["sloppy-quorum"] == "yes" for each in settings):
-        yield (f"set sloppy-quorum no ({PAGE}#one-active-site-with-a-standby). Now a data centre that is cut "
-               f"off from {active} may go on writing to spread databases")
 
 
 def for_distance(centres: Sequence[Centre], settings: Rows) -> Iterator[str]:

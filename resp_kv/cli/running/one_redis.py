@@ -42,12 +42,16 @@ def of_whole_databases(sight: Sight, nodes: Nodes) -> tuple[list[str], list[str]
     adviser = sight.adviser
     if not adviser.topology or not whole_databases(adviser):
         return [], []
-    replication = adviser.topology["replication"]
+    return of_settings(nodes, layout_of(sight))
+
+
+def layout_of(sight: Sight) -> Layout:
+    replication = sight.adviser.topology["replication"]
     wanted = sum(replication.values()) if isinstance(replication, dict) else replication
-    return of_settings(nodes, Layout(
+    return Layout(
         len(sight.members), min(wanted, len(sight.members)),
         len({member["dc"] for member in sight.members.values()}),
-        any("cluster_standalone" in info for info in sight.told.values())))
+        any("cluster_standalone" in info for info in sight.told.values()))
 
 
 def whole_databases(adviser: Adviser) -> list[int]:
@@ -78,14 +82,20 @@ def of_fallbacks(nodes: Nodes, layout: Layout) -> Iterator[str]:
 
 
 def of_levels(nodes: Nodes, layout: Layout) -> Iterator[str]:
+    for name, text, where in weak_levels(nodes, layout):
+        yield (f"{name} is {text} on {where}, which needs no majority of all copies, so {BROKEN}. "
+               "Set it to QUORUM, and choose lower levels for single connections")
+
+
+def weak_levels(nodes: Nodes, layout: Layout) -> Iterator[tuple[str, str, str]]:
+    """Yield (directive, level, addresses) where reads and writes need not meet."""
     for name in "read-consistency", "write-consistency":
         for text, where in places_by_value(nodes, name).items():
             level = code_of(text, writing=True)
             is_covered = name == "read-consistency" and all(
                 layout.sees(level, write) for write in write_levels(nodes))
             if not (layout.is_enough(level) or is_covered):
-                yield (f"{name} is {text} on {where}, which needs no majority of all copies, so {BROKEN}. "
-                       "Set it to QUORUM, and choose lower levels for single connections")
+                yield name, text, where
 
 
 def of_users(nodes: Nodes, layout: Layout) -> Iterator[str]:

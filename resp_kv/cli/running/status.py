@@ -21,6 +21,7 @@ from resp_kv.cli.running.damage import complaints_about_damage
 from resp_kv.cli.running.dead_data import dead_data_in, lines_about
 from resp_kv.cli.running.imports import stopped_imports
 from resp_kv.cli.running.transfers import Transfer, obstacles_in, transfers_in
+from resp_kv.cli.running.unused_directives import advice_about_directives
 from resp_kv.cli.running.upgrade import next_step, version_of
 from resp_kv.dead_data import DeadData
 from resp_kv.printable import size
@@ -89,7 +90,8 @@ def status(at, password, as_json, watch):
                               "cluster_version": version_of(sight.told),
                               "next_step": next_step(sight.told, sight.adviser) or None,
                               "transfers": [each._asdict() for each in sight.transfers],
-                              "dead_data": dead_data_in(sight.told)}), flush=True)
+                              "dead_data": dead_data_in(sight.told),
+                              "recommendations": advice_about_directives(sight.told)}), flush=True)
         else:
             show(sight, wants, clear=watch)
         if not watch:
@@ -206,7 +208,7 @@ def complaints_about_member(sight, address, member):
         yield f"{address} is down for the other nodes, but its port answers: {sight.failures[address]}"
     elif member.get("state") == "down":
         why = f" ({member['refusal']})" if member.get("refusal") else ""
-        yield f"{address} is down{why}. Start it again. {sight.adviser.for_dead(address)}".rstrip()
+        yield from sight.adviser.for_dead(address, f"{address} is down{why}. Start it again")
     elif address in sight.failures:
         yield str(sight.failures[address])
     elif member.get("state") == "unreachable":
@@ -276,6 +278,8 @@ def show(sight, wants, clear):
         say(escape(line))
     if sight.hidden_hints:
         say("hints were not checked, since this user may not run KV.HINTS")
+    for advice in advice_about_directives(sight.told):
+        say(f"recommended: {escape(advice)}")
     for want in wants:
         say(f"! {escape(want)}")
     if not wants:

@@ -13,6 +13,7 @@ from typing import Annotated, Any
 
 import typer
 
+from resp_kv.cli.address_options import member_name, one_address, repeated_address
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import above, console, escape, print_table, say
@@ -29,11 +30,13 @@ STILL_LOOKS = 6                # at one epoch, after which all nodes are asked f
 COLUMNS = ("address", "dc", "server", "standing", "state", "weight", "votes", "partitions", "target")
 
 app = typer.Typer(no_args_is_help=True, help="Show and change which nodes a running cluster has.")
-At = Annotated[str, typer.Option("--at", metavar="HOST:PORT", help="Any node of the cluster.")]
+At = Annotated[str, typer.Option("--at", metavar="HOST:PORT", callback=one_address,
+                                 help="Any node of the cluster.")]
+Member = Annotated[str, typer.Argument(callback=member_name)]
 Password = Annotated[str, typer.Option("--password", envvar="REDISCLI_AUTH",
                                        help="Of the default user, or of $RESP_KV_USER.")]
 Json = Annotated[bool, typer.Option("--json", help="Print the result as JSON.")]
-Force = Annotated[bool, typer.Option("--force", help="Even if replicas or data may be lost.")]
+Force = Annotated[bool, typer.Option("--force", help="Even if replicas or acknowledged writes may be lost.")]
 Plan = Annotated[bool, typer.Option("--plan", help="Only show what would move.")]
 Watch = Annotated[bool, typer.Option("--watch", help="Show the progress until all moves are done.")]
 HERE = "127.0.0.1:6379"
@@ -57,29 +60,30 @@ def status(at: At = HERE, password: Password = "", as_json: Json = False, watch:
 
 
 @app.command()
-def leave(node: str = typer.Argument("", metavar="[NODE]"), at: At = HERE, password: Password = "",
-          force: Force = False, plan: Plan = False, as_json: Json = False, watch: Watch = False) -> None:
+def leave(node: str = typer.Argument("", metavar="[NODE]", callback=member_name), at: At = HERE,
+          password: Password = "", force: Force = False, plan: Plan = False, as_json: Json = False,
+          watch: Watch = False) -> None:
     """Decommission a node: it hands over its data and stops."""
     _change(at, password, plan, as_json, watch, "LEAVE", *([node] if node else ()),
             *(["FORCE"] if force else ()))
 
 
 @app.command()
-def remove(node: str, at: At = HERE, password: Password = "", force: Force = False, plan: Plan = False,
+def remove(node: Member, at: At = HERE, password: Password = "", force: Force = False, plan: Plan = False,
            as_json: Json = False, watch: Watch = False) -> None:
     """Remove a dead node. The others rebuild its replicas."""
     _change(at, password, plan, as_json, watch, "REMOVE", node, *(["FORCE"] if force else ()))
 
 
 @app.command()
-def replace(dead: str, new: str, at: At = HERE, password: Password = "", plan: Plan = False,
+def replace(dead: Member, new: Member, at: At = HERE, password: Password = "", plan: Plan = False,
             as_json: Json = False, watch: Watch = False) -> None:
     """Assign a dead node's partitions to a node that has just joined."""
     _change(at, password, plan, as_json, watch, "REPLACE", dead, new)
 
 
 @app.command()
-def weight(node: str, weight: float, at: At = HERE, password: Password = "", plan: Plan = False,
+def weight(node: Member, weight: float, at: At = HERE, password: Password = "", plan: Plan = False,
            as_json: Json = False, watch: Watch = False) -> None:
     """Set the share of the data that a node holds."""
     _change(at, password, plan, as_json, watch, "WEIGHT", node, weight)
@@ -119,7 +123,7 @@ def abort(at: At = HERE, password: Password = "", as_json: Json = False) -> None
 @app.command()
 def recover(
     directory: Annotated[Path, typer.Argument(help="The data directory of a node that is stopped.")],
-    dead: Annotated[list[str], typer.Option("--dead", metavar="HOST:PORT",
+    dead: Annotated[list[str], typer.Option("--dead", metavar="HOST:PORT", callback=repeated_address,
                                             help="A member that is gone for good; may be repeated.")],
     as_json: Json = False, password: Password = "",
 ) -> None:
@@ -231,7 +235,7 @@ def _say_what_moves(adviser):
     else:
         say(f"epoch {shown['epoch']}: all partitions are in place")
     for sentence in shown["in-the-way"]:
-        say(adviser.for_obstacle(sentence))
+        say("\n".join(adviser.for_obstacle(sentence)))
     for sentence in ask_for_obstacles(shown, adviser.password):
         say(escape(sentence))
     for sentence in adviser.for_lost_majority():
@@ -263,8 +267,8 @@ def _watch(node, shown, at, password):
             obstacles = [] if looks[shown["epoch"]] % STILL_LOOKS else ask_for_obstacles(shown, password)
             for sentence in shown["in-the-way"] + obstacles:
                 if sentence not in said:
-                    bar.console.print(escape(Adviser(at, password, shown).for_obstacle(sentence)),
-                                      soft_wrap=True)
+                    for line in Adviser(at, password, shown).for_obstacle(sentence):
+                        bar.console.print(escape(line), soft_wrap=True)
                     said.append(sentence)
         live.update(bar)
     if not bar.console.is_terminal:

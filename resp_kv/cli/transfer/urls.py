@@ -11,7 +11,7 @@ from collections.abc import Collection
 from urllib.parse import parse_qs, urlsplit
 
 from resp_kv.cli.connecting.urls import split_url
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.failure import Failure, UsageFailure
 
 
 def shown(url: str) -> str:
@@ -24,16 +24,16 @@ def database_in(url: str) -> int | None:
     try:
         parts = urlsplit(split_url(url).without_login)
     except ValueError as error:
-        raise Failure(f"{shown(url)} is not a valid URL: {error}") from None
+        raise UsageFailure(f"{shown(url)} is not a valid URL: {error}") from None
     words = parse_qs(parts.query, keep_blank_values=True).get("db", [])
     if parts.scheme != "unix" and parts.path.strip("/"):
         words.append(parts.path.strip("/"))
     if not all(word.isascii() and word.isdecimal() for word in words):
-        raise Failure(f"{shown(url)}: the database must be a number, as in redis://HOST:PORT/3 or "
-                      "unix:///PATH?db=3")
+        raise UsageFailure(f"{shown(url)}: the database must be a number, as in redis://HOST:PORT/3 or "
+                           "unix:///PATH?db=3")
     numbers = set(map(int, words))
     if len(numbers) > 1:
-        raise Failure(f"{shown(url)} names more than one database")
+        raise UsageFailure(f"{shown(url)} names more than one database")
     return numbers.pop() if numbers else None
 
 

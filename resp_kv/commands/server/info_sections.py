@@ -17,6 +17,7 @@ from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.commands.server.modules import modules_of
+from resp_kv.commands.server.server import last_save_s
 from resp_kv.config.addresses import client_port
 from resp_kv.resp.pool import count_spare_bytes
 
@@ -128,13 +129,15 @@ def persistence(node):
     flushing = int(node.host.saving or numbers.get("sealed_bytes", 0) > 0)
     last_s, current_s = node.host.save_seconds()
     step = "err" if numbers.get("step_error") or numbers.get("disk_full") else "ok"
+    dump = node.host.old_dump()
     return [
         *at_rest("loading async_loading current_cow_peak current_cow_size current_cow_size_age"),
         ("current_fork_perc", "0.00"),
         *at_rest("current_save_keys_processed current_save_keys_total"),
         ("rdb_changes_since_last_save", numbers.get("unflushed_writes", 0)),
         ("rdb_bgsave_in_progress", flushing),
-        ("rdb_last_save_time", node.host.last_save_ms // 1000), ("rdb_last_bgsave_status", step),
+        ("rdb_last_save_time", last_save_s(node.host, dump)),
+        ("rdb_last_bgsave_status", "err" if dump else step),
         ("rdb_last_bgsave_time_sec", last_s), ("rdb_current_bgsave_time_sec", current_s),
         ("rdb_saves", numbers.get("flushes", 0)),
         *at_rest("rdb_last_cow_size rdb_last_load_keys_expired rdb_last_load_keys_loaded"),
@@ -395,11 +398,14 @@ def loop(node):
 
 def resp_kv(node):
     free, total = node.host.disk_space()
+    dump = node.host.old_dump()
     return [("resp_kv_version", node.version), ("node_id", node.node_id),
             ("disk_free_bytes", free), ("disk_total_bytes", total),
             ("max_pair_bytes", node.config.get("max-pair-bytes")),
             ("appendfsync", node.config.get("appendfsync")),
-            ("ended_imports", " ".join(shelf_of(node).ended_imports())), *first_expiry(node)]
+            ("ended_imports", " ".join(shelf_of(node).ended_imports())), *first_expiry(node),
+            ("config_warnings", "; ".join(node.config.warnings())),
+            ("old_dump_file", dump.path if dump else "")]
 
 
 def first_expiry(node):

@@ -3,11 +3,13 @@
 Every acknowledged write is in the log already, so nothing here makes data safe that was not.
 SAVE and BGSAVE move what is in memory to tables and then make a checkpoint, a consistent copy of
 hard links that can be backed up; BGREWRITEAOF only does the first, which shortens the log and the
-next start.
+next start. Both kinds of save are refused while a backup script could copy an old RDB file in the
+belief that they had renewed it (shell/storage/old_dump.py).
 """
 
 from functools import partial
 
+from resp_kv.advice import about_old_dump
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
@@ -103,8 +105,15 @@ def restart(client, args):
     summary="Flushes memory to tables and makes a checkpoint; answers when that is done.",
 )
 def save(client, args):
+    refuse_beside_old_dump(client.node.host)
     yield from value_of(client.node.host.save(), "saving failed: ")
+    refuse_beside_old_dump(client.node.host)       # it may have come meanwhile
     return OK
+
+
+def refuse_beside_old_dump(host):
+    if dump := host.old_dump():
+        raise CommandError(f"ERR {about_old_dump(dump.path)}")
 
 
 @admin_command(
@@ -116,6 +125,7 @@ def save(client, args):
 def bgsave(client, args):
     if len(args) > 1 and (len(args) > 2 or args[1].upper() != b"SCHEDULE"):
         raise SyntaxFault()
+    refuse_beside_old_dump(client.node.host)
     if not client.node.host.saving:
         client.node.host.save()
         return Simple("Background saving started")
@@ -140,4 +150,9 @@ def bgrewriteaof(client, args):
                 tips=("nondeterministic_output",),
                 summary="When everything was last moved to tables, in Unix seconds.")
 def lastsave(client, args):
-    return client.node.host.last_save_ms // 1000
+    return last_save_s(client.node.host, client.node.host.old_dump())
+
+
+def last_save_s(host, dump):
+    """Beside an OldDump it is the time of that file, so that no flush passes for its renewal."""
+    return host.last_save_ms // 1000 if dump is None else dump.written_s

@@ -75,8 +75,6 @@ def doubts(config: Any) -> Iterator[str]:
         if config.get("cluster-announce-port") and not config.get("cluster-announce-client-port"):
             yield (f"cluster-announce-port is set, but cluster clients are told the real port {port}: behind "
                    "a NAT, set cluster-announce-client-port as well")
-    elif config.get("cluster-announce-client-port"):
-        yield "cluster-announce-client-port has no effect, since this node has no cluster-client-port"
     if port := config.get("sentinel-read-port"):
         yield from unheard_port(config, ip, "sentinel-announce-read-port", port)
         if config.get("cluster-announce-port") and not config.get("sentinel-announce-read-port"):

@@ -34,6 +34,14 @@ class Place(NamedTuple):
     folder: Path
     may_be_old: Callable[[int], bool]
 
+    def folder_of(self, number: int) -> Path:
+        return place(self.folder, number)
+
+
+def place(folder: Path, number: int) -> Path:
+    """Return the `dir` of a process, given that of its server."""
+    return folder if number == 1 else folder / f"process-{number}"
+
 
 def new_record(config: Any, overridden: set[str]) -> Record:
     """For the watching process, which gives its processes other values for some directives."""

@@ -95,4 +95,4 @@ def test_writes_around_the_switch_are_never_lost_silently(command, source, node,
     (("redis://127.0.0.1", "--follow", "--detach", "--start-over"), "does not go with --detach")])
 def test_options_that_do_not_go_together(words, message):
     done = run("import", *words)
-    assert done.returncode == 1 and message in done.stderr
+    assert done.returncode == 64 and message in done.stderr

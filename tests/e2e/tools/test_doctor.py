@@ -120,3 +120,15 @@ def test_two_data_centres_at_local_levels(tmp_path):
         eventually(lambda: run("status", "--at", f"127.0.0.1:{cluster.port}")[0] == 0)
         findings, advice = doctor(cluster.port)
         assert not findings and "their writes merge" in advice
+
+
+def test_a_node_with_seeds_that_is_no_member_is_advised_and_stays_healthy(make_node):
+    node = make_node("--cluster-seeds", f"127.0.0.1:{free_port()}", "--cluster-secret", SECRET)
+    code, said = run("status", "--at", f"127.0.0.1:{node.port}")
+    findings, advice = doctor(node.port)
+    assert code == 0 and not findings
+    for text in said, advice, node.log:
+        assert "cluster-seeds, cluster-secret have no effect" in text and SECRET not in text
+    node.client().config_set("tls-ciphers", "HIGH")
+    report = json.loads(run("status", "--json", "--at", f"127.0.0.1:{node.port}")[1])
+    assert report["healthy"] and "tls-ciphers has no effect" in str(report["recommendations"])

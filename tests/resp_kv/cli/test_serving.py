@@ -181,3 +181,17 @@ def test_a_node_without_others_does_not_load_the_cluster():
                "print(*sys.modules)")
     loaded = subprocess.check_output([sys.executable, "-c", program], text=True).split()
     assert not {"cluster.node", "resp_kv.routing.router", "zstandard"} & set(loaded)
+
+
+def test_directives_without_effect_are_warned_of(started, tmp_path, capfd):
+    arguments = ["--port", str(free_port()), "--dir", str(tmp_path), "--cluster-seeds", "127.0.0.1:1"]
+    serving.serve([*arguments, "--test-config"])
+    assert "nothing is replicated\nthe configuration is valid" in capfd.readouterr().out
+    assert serve(*arguments) == 0 and "nothing is replicated" in capfd.readouterr().out
+
+
+@pytest.mark.parametrize("arguments", ["--prot 1", "--prot", "--port x", "-p 1", "--sentinel"])
+def test_a_mistake_on_the_command_line_has_the_exit_code_for_usage(started, arguments):
+    with pytest.raises(Failure) as caught:
+        serving.serve(arguments.split())
+    assert caught.value.exit_code == os.EX_USAGE

@@ -3,6 +3,7 @@
 import pytest
 
 from resp_kv.config import loader
+from resp_kv.config.config import Config
 from resp_kv.config.loader import ConfigurationError
 
 
@@ -86,3 +87,15 @@ def test_a_directive_may_be_joined_to_its_value():
         ["--port=6380", "--requirepass=a=b 'c", "--logfile=", "--bind=::1", "127.0.0.1"])
     assert [(setting.name, *setting.words) for setting in settings] == [
         ("port", "6380"), ("requirepass", "a=b 'c"), ("logfile", ""), ("bind", "::1", "127.0.0.1")]
+
+
+@pytest.mark.parametrize("joint", ["=", ":", "\u00a0"])
+def test_a_value_that_is_joined_to_its_directive_is_not_shown(joint):
+    with pytest.raises(ConfigurationError, match=r"put a plain space between 'requirepass' and its value$"):
+        Config(list(loader.parse([f"requirepass{joint}hidden"], "file")))
+
+
+@pytest.mark.parametrize("word", ["\u201chidden\u201d", "hidden\u00a0"])
+def test_signs_that_come_with_pasted_text_are_noted(word):
+    [note] = Config({"requirepass": word}).notes
+    assert "count as part of it" in note and "hidden" not in note

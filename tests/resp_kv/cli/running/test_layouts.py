@@ -41,7 +41,7 @@ def test_the_manual_the_manifest_and_doctor_agree_on_the_layout_that_is_tested(n
     ("aabc", ["replication-factor a:2,b:1,c:1"], ["fails without a"]),
     ("aaabbb", ["replication-factor a:3,b:3", LOCAL], ["runs the same job"]),
     ("aaabb", ["replication-factor a:3,b:2", LOCAL], ["one node in b", "runs the same job"]),
-    ("aaabbb", ["replication-factor a:3,b:2"], ["run most nodes in a", "sloppy-quorum no"]),
+    ("aaabbb", ["replication-factor a:3,b:2"], ["run most nodes in a"]),
     ("aabbc", ["replication-factor a:2,b:2,c:1"], [])])
 def test_other_layouts_get_advice(nodes, directives, words):
     for sentence, expected in zip(advice(nodes, *directives), words, strict=True):

@@ -169,10 +169,10 @@ def test_a_recovery_says_what_it_may_cost(tmp_path, silent, words):
 
 
 def test_what_cannot_be_recovered(tmp_path):
-    assert "cluster.json" in str(recovered(tmp_path, "--dead", "x").exception)
+    assert "cluster.json" in str(recovered(tmp_path, "--dead", "x:1").exception)
     document = found([member_of(0)], 16, 1)
     (tmp_path / "cluster.json").write_bytes(document.json)
-    assert "the members are 10.0.0.0:7000" in str(recovered(tmp_path, "--dead", "x").exception)
+    assert "the members are 10.0.0.0:7000" in str(recovered(tmp_path, "--dead", "x:1").exception)
     assert "last member" in str(recovered(tmp_path, "--dead", "10.0.0.0:7000").exception)
     with Engine.open(str(tmp_path)):
         assert "in use" in str(recovered(tmp_path, "--dead", "10.0.0.0:7000").exception)

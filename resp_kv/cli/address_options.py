@@ -1,0 +1,45 @@
+"""Checks of options that name nodes. They run while the command line is parsed, so a malformed address is a
+usage error before any command begins. No message quotes the value, which may be a URL with a password.
+"""
+
+import ipaddress
+import re
+
+import typer
+
+from resp_kv.cli.connecting.tls_ports import split_address
+from resp_kv.cli.failure import Failure
+
+HOST_NAME = re.compile(r"([\w-]{1,63}\.)*[\w-]{1,63}\.?")
+NODE_ID = re.compile(r"[0-9a-f]+")
+FORM = "write the address as HOST:PORT, such as 127.0.0.1:6379"
+
+
+def one_address(value: str) -> str:
+    if not is_address(value):
+        raise typer.BadParameter(FORM)
+    return value
+
+
+def repeated_address(values: list[str]) -> list[str]:
+    return list(map(one_address, values))
+
+
+def address_list(value: str) -> str:
+    """Check addresses that are separated by commas. There may be none."""
+    return value and ",".join(repeated_address(value.split(",")))
+
+
+def member_name(value: str) -> str:
+    """Check an address or a node's id. It may be left out."""
+    return value if not value or NODE_ID.fullmatch(value.lower()) else one_address(value)
+
+
+def is_address(value: str) -> bool:
+    try:
+        host, port = split_address(value)
+        if ":" in host:
+            ipaddress.IPv6Address(host)
+    except (Failure, ValueError):
+        return False
+    return port > 0 and (":" in host or HOST_NAME.fullmatch(host) is not None)

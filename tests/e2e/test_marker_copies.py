@@ -37,12 +37,17 @@ def contents(node):
 
 def expired_records(folder):
     """Return the records of the expired keys, without their hints."""
-    found, cursor = [], b""
+    return [record for record in records_in(folder, 0, HINTS_FIRST) if record.key.endswith(b":expired")]
+
+
+def records_in(folder, first, end):
+    """Return the records, also tombstones, of the keys that begin with a byte in this range."""
+    found, cursor = [], bytes([first])
     with Engine.open(folder) as engine:
         while cursor is not None:
             try:
-                records, cursor = engine.page(cursor, bytes([HINTS_FIRST]), 100, tombstones=True)
-                found += [record for record in records if record.key.endswith(b":expired")]
+                records, cursor = engine.page(cursor, bytes([end]), 100, tombstones=True)
+                found += records
             except NeedsDisk:
                 engine.load_now()
     return found

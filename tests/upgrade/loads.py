@@ -75,6 +75,20 @@ class Bank(Load):
         assert [int(client.get(key) or 0) for key in ACCOUNTS] == [expected[key] for key in ACCOUNTS]
 
 
+class AcrossSlots(Load):
+    """Transactions on keys of three slots, which need cluster version 4. Each counts once in all of them."""
+
+    def step(self, number):
+        transaction = self.client.pipeline(transaction=True).incr(f"{self.name}:up").decr(f"{self.name}:down")
+        up, down, length = transaction.rpush(self.name, number).execute()
+        assert up == -down == length, (up, down, length)
+
+    def check(self, client):
+        numbers = client.lrange(self.name, 0, -1)
+        self.check_once(numbers)
+        assert int(client.get(f"{self.name}:up")) == -int(client.get(f"{self.name}:down")) == len(numbers)
+
+
 class Producer(Load):
     def step(self, number):
         self.client.rpush("{queue}:waiting", f"{self.name} {number}")
@@ -151,10 +165,10 @@ class LongDocument(Load):
 class Loads(list):
     """Each kind of load at each node, in each of the databases. They run inside a `with` block."""
 
-    def __init__(self, nodes, databases, long_value=LongText):
+    def __init__(self, nodes, databases, long_value=LongText, more=()):
         self.away = set()
         super().__init__(kind(node, database, self.away) for node in nodes for database in databases
-                         for kind in (Bank, Producer, Worker, PlainWrites, long_value))
+                         for kind in (Bank, Producer, Worker, PlainWrites, long_value, *more))
 
     def __enter__(self):
         for load in self:

@@ -1,12 +1,13 @@
 """`python -m tests.upgrade.record_frames`: record one frame of each shape that the release before sends.
 
-Four of its nodes talk through relays, while clients use them and one node after the other fails. Timing
-decides which shapes appear, so a run only adds those that the recording lacks. A change that makes
-test_frames.py fail needs a cluster version, not a new recording.
+Four of its nodes talk through relays, while clients use them and one node after the other fails. Four more
+stand in two data centres. Timing decides which shapes appear, so a run only adds those that the recording
+lacks. A change that makes test_frames.py fail needs a cluster version, not a new recording.
 """
 
 import contextlib
 import json
+import random
 import shutil
 import socket
 import subprocess
@@ -24,11 +25,12 @@ from tests.e2e.cluster import accepted
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import free_port
 from tests.upgrade import frames
-from tests.upgrade.loads import Loads
+from tests.upgrade.loads import AcrossSlots, Loads
 from tests.upgrade.releases import BEFORE, InstalledCluster
 
 RECORDING = Path(__file__).with_name(f"frames-{BEFORE}.jsonl")
 FRAME_BYTES_MAX = 1200
+RELAYED_BYTES = 1000                       # the least that goes through a centre relay
 RACES = 300
 # These take an entry of 64 MB and a full disk. All that they have is in the header.
 UNPROVOKED = [frame_of("+", body=b"part", annotation=70 << 20), frame_of("f", flags=1)]
@@ -134,7 +136,7 @@ def race_on_one_key(cluster):
 
 
 def let_nodes_fail(cluster):
-    with Loads(cluster.nodes, (0, 1)) as loads:
+    with Loads(cluster.nodes, (0, 1), more=[AcrossSlots]) as loads:
         loads.go_on(30)
         loads.away.add(cluster[3])
         cluster.kill(3)
@@ -154,11 +156,34 @@ def let_nodes_fail(cluster):
         time.sleep(5)
 
 
+def write_across_centres(cluster):
+    for database, level in (0, "QUORUM"), (1, "QUORUM"), (2, "LOCAL_QUORUM"):
+        for client in cluster.clients(db=database, single_connection_client=True):
+            client.execute_command("KV.CONSISTENCY", "READ", level, "WRITE", level)
+            for number in range(10):
+                accepted(partial(client.set, number, random.randbytes(RELAYED_BYTES)))
+                accepted(partial(client.append, number, "more"))
+    time.sleep(2)                          # for the reports
+
+
 def record():
     seen, greetings = {frames.shape_of(frame): frame for frame in UNPROVOKED}, []
+    with overheard(seen, [], "--replication-factor", "a:2,b:2", dcs="aabb") as cluster:
+        write_across_centres(cluster)
+    with overheard(seen, greetings, "--sloppy-quorum", "yes", "--leader-affinity-rate", "0",
+                   "--cluster-version", "2") as cluster:
+        pop_and_raise_the_version(cluster)
+        race_on_one_key(cluster)
+        use_everything(cluster)
+        let_nodes_fail(cluster)
+    return [*greetings, *[seen[shape] for shape in sorted(seen)]]
+
+
+@contextlib.contextmanager
+def overheard(seen, greetings, *options, dcs=None):
+    """Run four nodes, each behind a Relay."""
     with tempfile.TemporaryDirectory() as folder:
-        cluster = InstalledCluster(Path(folder), "--cluster-partitions", "4", "--sloppy-quorum", "yes",
-                                   "--leader-affinity-rate", "0", "--cluster-version", "2", nodes=4)
+        cluster = InstalledCluster(Path(folder), "--cluster-partitions", "4", *options, nodes=4, dcs=dcs)
         relays = [Relay(node.port + 10_000, seen, greetings) for node in cluster.nodes]
         seeds = " ".join(f"127.0.0.1:{relay.port}" for relay in relays)
         for node, relay in zip(cluster.nodes, relays, strict=True):
@@ -166,11 +191,7 @@ def record():
             node.options = (*node.options[:-1], seeds, "--cluster-announce-bus-port", str(relay.port),
                             "--sentinel-port", str(free_port()), "--sentinel-read-port", str(free_port()))
         with cluster:
-            pop_and_raise_the_version(cluster)
-            race_on_one_key(cluster)
-            use_everything(cluster)
-            let_nodes_fail(cluster)
-    return [*greetings, *[seen[shape] for shape in sorted(seen)]]
+            yield cluster
 
 
 def add_to_recording(found):

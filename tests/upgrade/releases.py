@@ -24,8 +24,9 @@ from tests.e2e.server import ROOT
 
 COMMITS = {version: commit for commit, version in VERSIONS.items()}
 BEFORE = VERSIONS[RELEASES[-1]]
-# The tests of what waits for cluster version 3 need the last release that cannot read it.
+# The tests of what waits for a cluster version need the last release that cannot read it.
 BEFORE_VERSION_3 = "0.3.0"
+BEFORE_VERSION_4 = "0.4.0"
 COMPILER_VARIABLES = ("CC", "CFLAGS", "CPPFLAGS", "LDFLAGS", "LDSHARED")
 UNOPTIMIZED = Path(__file__).with_name("unoptimized")
 
@@ -108,6 +109,6 @@ class InstalledCluster(Cluster):
 if __name__ == "__main__":
     if is_in_history(BEFORE):
         checkout_of(BEFORE)
-    os.nice(19)                            # CI needs the older one last, so it gets what the tests leave idle
-    if is_in_history(BEFORE_VERSION_3):
-        checkout_of(BEFORE_VERSION_3)
+    os.nice(19)                            # CI needs the older ones last, so they get what tests leave idle
+    for older in filter(is_in_history, (BEFORE_VERSION_4, BEFORE_VERSION_3)):
+        checkout_of(older)

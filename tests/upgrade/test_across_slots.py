@@ -6,7 +6,7 @@ from tests.e2e import forking
 from tests.e2e.cluster import FEW_PARTITIONS
 from tests.e2e.conftest import PATIENT
 from tests.e2e.server import ROOT, eventually
-from tests.upgrade.releases import InstalledCluster
+from tests.upgrade.releases import BEFORE_VERSION_4, InstalledCluster
 from tests.upgrade.test_users import replace
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
@@ -18,7 +18,7 @@ def is_refused(node, commands):
 
 
 def test_transactions_span_slots_after_the_upgrade(tmp_path):
-    with InstalledCluster(tmp_path, *FEW_PARTITIONS, *PATIENT, release="0.4.0") as cluster:
+    with InstalledCluster(tmp_path, *FEW_PARTITIONS, *PATIENT, release=BEFORE_VERSION_4) as cluster:
         client = cluster[0].client()
         client.set("a", 10, ex=100_000)
         client.hset("b", "field", 10)

@@ -6,13 +6,13 @@ from tests.e2e.cluster import accepted
 from tests.e2e.server import ROOT, eventually
 from tests.e2e.test_advice import at, run
 from tests.e2e.test_dead_data import fill
-from tests.upgrade.releases import InstalledCluster
+from tests.upgrade.releases import BEFORE_VERSION_4, InstalledCluster
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
 
 def test_old_nodes_are_named_and_so_is_the_missing_upgrade(tmp_path):
-    with InstalledCluster(tmp_path, "--cluster-partitions", "8") as cluster:
+    with InstalledCluster(tmp_path, "--cluster-partitions", "8", release=BEFORE_VERSION_4) as cluster:
         too_old = f"{at(cluster[1])} runs an older resp-kv, which has no KV.RECLAIM"
         code, said = run("reclaim", "--at", at(cluster[0]))
         assert code == 1 and too_old in said, said

@@ -5,12 +5,10 @@ import pytest
 from tests.e2e import forking
 from tests.e2e.cluster import FEW_PARTITIONS, accepted
 from tests.e2e.server import ROOT, eventually
-from tests.upgrade.releases import InstalledCluster, checkout_of
+from tests.upgrade.releases import BEFORE_VERSION_4, InstalledCluster, checkout_of
 from tests.upgrade.test_patches import InstalledNode
 
 pytestmark = pytest.mark.long
-
-RELEASE = "0.4.0"
 
 
 def swell_and_shrink(node, members):
@@ -28,7 +26,7 @@ def swell_and_shrink(node, members):
 def test_a_single_node_goes_back_and_forth(tmp_path):
     members = []
     with InstalledNode(tmp_path) as node:
-        for program in checkout_of(RELEASE), ROOT:
+        for program in checkout_of(BEFORE_VERSION_4), ROOT:
             swell_and_shrink(node, members)
             assert node.stop() == 0
             node.program = program
@@ -38,8 +36,8 @@ def test_a_single_node_goes_back_and_forth(tmp_path):
 
 def test_a_cluster_goes_back_and_is_upgraded_later(tmp_path):
     members = []
-    with InstalledCluster(tmp_path, *FEW_PARTITIONS, release=RELEASE) as cluster:
-        for program in ROOT, checkout_of(RELEASE), ROOT:
+    with InstalledCluster(tmp_path, *FEW_PARTITIONS, release=BEFORE_VERSION_4) as cluster:
+        for program in ROOT, checkout_of(BEFORE_VERSION_4), ROOT:
             swell_and_shrink(cluster[0], members)
             for number in range(3):
                 cluster.kill(number)

@@ -14,7 +14,7 @@ from tests.upgrade import frames
 from tests.upgrade.releases import BEFORE
 
 HERE = Path(__file__).parent
-NEWER_KINDS = {"0.4.0": "dox"}             # which that release cannot have sent
+NEWER_KINDS = {"0.5.0": ""}                # which that release cannot have sent
 RECORDINGS = {version: list(map(json.loads, (HERE / f"frames-{version}.jsonl").read_text().splitlines()))
               for version in VERSIONS.values() if version != "0.1.0"}
 

@@ -9,7 +9,7 @@ from tests.e2e.cluster import FEW_PARTITIONS
 from tests.e2e.conftest import PATIENT
 from tests.e2e.server import ROOT, eventually
 from tests.e2e.test_hot_keys import reading
-from tests.upgrade.releases import InstalledCluster
+from tests.upgrade.releases import BEFORE_VERSION_4, InstalledCluster
 from tests.upgrade.test_users import replace
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
@@ -20,7 +20,8 @@ def hot_at(node):
 
 
 def test_beside_an_old_node(tmp_path):
-    with InstalledCluster(tmp_path, *FEW_PARTITIONS, *PATIENT, release="0.4.0", nodes=2) as cluster:
+    with InstalledCluster(tmp_path, *FEW_PARTITIONS, *PATIENT, release=BEFORE_VERSION_4,
+                          nodes=2) as cluster:
         replace(cluster, 0, ROOT)
         with reading(cluster[0].client(), "key"):
             eventually(lambda: [row["key"] for row in hot_at(cluster[0])["keys"]] == ["key"])

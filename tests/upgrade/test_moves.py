@@ -1,4 +1,4 @@
-"""Nodes of two releases move partitions together, in data centres that are far apart."""
+"""Nodes of today and of 0.4.0, which gathers no steps, move partitions together in distant data centres."""
 
 import pytest
 
@@ -7,7 +7,7 @@ from tests.e2e.network import Network
 from tests.e2e.server import ROOT, eventually
 from tests.e2e.test_advice import at, run, topology
 from tests.e2e.test_unnoticed_failover import needs_network
-from tests.upgrade.releases import InstalledCluster
+from tests.upgrade.releases import BEFORE_VERSION_4, InstalledCluster
 
 pytestmark = [pytest.mark.long, needs_network]
 DCS, UPDATED = "abcabc", (1, 2, 4, 5)
@@ -15,7 +15,7 @@ DCS, UPDATED = "abcabc", (1, 2, 4, 5)
 
 def test_a_node_joins_each_centre(tmp_path):
     with Network(len(DCS)) as network, Distance(network, DCS, 200, 0.2), InstalledCluster(
-            tmp_path, network=network, dcs=DCS) as cluster:
+            tmp_path, network=network, dcs=DCS, release=BEFORE_VERSION_4) as cluster:
         for number in range(3, len(DCS)):
             cluster.nodes.append(cluster.newcomer(f"node{number}"))
         for number in UPDATED:

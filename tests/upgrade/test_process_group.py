@@ -9,7 +9,7 @@ import redis
 from resp_kv.cli.running import restart
 from tests.e2e.process_group import BOB, Group
 from tests.e2e.server import ROOT, eventually
-from tests.upgrade.releases import checkout_of
+from tests.upgrade.releases import BEFORE_VERSION_4, checkout_of
 
 pytestmark = pytest.mark.slow
 
@@ -22,7 +22,7 @@ def restart_process(group, number):
 
 def test_a_change_reaches_all_processes_or_says_that_it_has_not(tmp_path):
     with Group(tmp_path, BOB, "user eve on >pw +@all", "write-request-timeout 60000",
-               release=checkout_of("0.4.0")) as group:
+               release=checkout_of(BEFORE_VERSION_4)) as group:
         group.install(ROOT)
         restart_process(group, 1)
         with pytest.raises(redis.ResponseError, match="process 2 of this port .* when it runs this release"):

@@ -8,7 +8,7 @@ from tests.e2e import forking
 from tests.e2e.cluster import FEW_PARTITIONS, accepted
 from tests.e2e.conftest import PATIENT
 from tests.e2e.server import ROOT, eventually
-from tests.upgrade.releases import InstalledCluster
+from tests.upgrade.releases import BEFORE_VERSION_4, InstalledCluster
 from tests.upgrade.test_users import replace
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 def test_beside_an_old_node(tmp_path):
     with InstalledCluster(tmp_path, *FEW_PARTITIONS, *PATIENT, "--appendfsync", "always",
-                          release="0.4.0", nodes=2) as cluster:
+                          release=BEFORE_VERSION_4, nodes=2) as cluster:
         replace(cluster, 0, ROOT)
         old = cluster[1].client()
         accepted(lambda: old.set("k", "v"))

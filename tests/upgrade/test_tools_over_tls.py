@@ -6,7 +6,7 @@ from tests.e2e.certificates import needs_openssl, tls_options
 from tests.e2e.server import ROOT
 from tests.e2e.tools.site import lasting_certificates, run, tls_variables
 from tests.e2e.two_servers import free_port
-from tests.upgrade.releases import InstalledCluster
+from tests.upgrade.releases import BEFORE_VERSION_4, InstalledCluster
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800), needs_openssl]
 
@@ -21,7 +21,8 @@ def test_old_and_new_nodes_with_both_ports(tmp_path, monkeypatch):
             assert code == 0 and "30 keys" in said, said
 
     folder, first = lasting_certificates(tmp_path), free_port(6)
-    cluster = InstalledCluster(tmp_path, "--cluster-partitions", "8", *tls_options(folder))
+    cluster = InstalledCluster(tmp_path, "--cluster-partitions", "8", *tls_options(folder),
+                               release=BEFORE_VERSION_4)
     for port, node in enumerate(cluster.nodes, first):
         node.options += ("--cluster-port", str(node.port + 10_000), "--tls-port", str(port + 3))
         node.port = port

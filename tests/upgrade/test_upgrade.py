@@ -7,12 +7,23 @@ import shutil
 import pytest
 import redis
 
-from cluster.placement.cluster_version import JSON_DOCUMENTS, NEWEST, PATCHES
+from cluster.placement.cluster_version import (
+    JSON_DOCUMENTS,
+    NEWEST,
+    PATCHES,
+    TRANSACTIONS_ACROSS_SLOTS,
+)
 from resp_kv import __version__
 from tests.e2e import forking
 from tests.e2e.server import ROOT, eventually
-from tests.upgrade.loads import Loads, LongDocument, LongText
-from tests.upgrade.releases import BEFORE, BEFORE_VERSION_3, InstalledCluster, checkout_of
+from tests.upgrade.loads import AcrossSlots, Loads, LongDocument, LongText
+from tests.upgrade.releases import (
+    BEFORE,
+    BEFORE_VERSION_3,
+    BEFORE_VERSION_4,
+    InstalledCluster,
+    checkout_of,
+)
 from tests.upgrade.test_patches import has_patches
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
@@ -69,10 +80,11 @@ class Upgrade:
 
 
 @pytest.mark.parametrize(("release", "options", "databases", "cluster_version"), [
-    pytest.param(BEFORE, (), (0, 1), 3, id="spread and whole"),
-    pytest.param(BEFORE, ("--cluster-standalone", "yes"), (0,), 3, id="standalone"),
+    pytest.param(BEFORE, (), (0, 1), 4, id="spread and whole"),
+    pytest.param(BEFORE, ("--cluster-standalone", "yes"), (0,), 4, id="standalone"),
     pytest.param(BEFORE, ("--cluster-version", "1"), (0, 1), 1, id="never raised"),
-    pytest.param(BEFORE_VERSION_3, (), (0, 1), 2, id="a release is skipped")])
+    pytest.param(BEFORE_VERSION_3, (), (0, 1), 2, id="two releases are skipped"),
+    pytest.param(BEFORE_VERSION_4, (), (0, 1), 3, id="a release is skipped", marks=pytest.mark.long)])
 def test_upgrade_go_back_upgrade_again_and_raise_the_version(tmp_path, release, options, databases,
                                                              cluster_version):
     """A cluster that has never run `cluster upgrade` is still at the version of 0.2.0."""
@@ -81,7 +93,8 @@ def test_upgrade_go_back_upgrade_again_and_raise_the_version(tmp_path, release, 
         for database in databases:
             cluster[0].client(db=database).hset("large", mapping=LARGE)
         long_value = LongDocument if cluster_version >= JSON_DOCUMENTS else LongText
-        with Loads(cluster.nodes, databases, long_value) as loads:
+        more = [AcrossSlots] if cluster_version >= TRANSACTIONS_ACROSS_SLOTS else []
+        with Loads(cluster.nodes, databases, long_value, more) as loads:
             upgrade = Upgrade(cluster, loads)
             loads.go_on()
             upgrade_and_go_back(upgrade, cluster_version)

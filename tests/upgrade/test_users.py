@@ -7,11 +7,11 @@ from tests.e2e.cluster import FEW_PARTITIONS
 from tests.e2e.conftest import PATIENT
 from tests.e2e.server import ROOT, eventually
 from tests.e2e.test_sharing_users import levels
-from tests.upgrade.releases import InstalledCluster, checkout_of
+from tests.upgrade.releases import BEFORE_VERSION_4, InstalledCluster, checkout_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
-RELEASE = "0.4.0"
+RELEASE = BEFORE_VERSION_4
 OPTIONS = (*FEW_PARTITIONS, *PATIENT, "--user", "app", "on", "nopass")
 
 

@@ -1,4 +1,4 @@
-"""Three zones of the release before become one Redis with the upgrade, and `doctor` follows each step."""
+"""Three zones of release 0.4.0 become one Redis with the upgrade, and `doctor` follows each step."""
 
 import pytest
 import redis
@@ -9,13 +9,13 @@ from tests.e2e.server import ROOT, eventually
 from tests.e2e.test_zones import check_one_redis
 from tests.e2e.tools.site import run
 from tests.e2e.tools.test_doctor import doctor
-from tests.upgrade.releases import InstalledCluster
+from tests.upgrade.releases import BEFORE_VERSION_4, InstalledCluster
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 
 def test_zones_are_upgraded(tmp_path):
-    with InstalledCluster(tmp_path, *FEW_PARTITIONS, dcs="abc") as cluster:
+    with InstalledCluster(tmp_path, *FEW_PARTITIONS, dcs="abc", release=BEFORE_VERSION_4) as cluster:
         cluster[2].client().config_set("write-consistency", "LOCAL_QUORUM")
         for number, node in enumerate(cluster.nodes):
             _, advice = doctor(cluster[0].port)

@@ -2,7 +2,7 @@
 
     python -m tests.e2e.released.make_fixtures COMMIT CHECKOUT
 
-CHECKOUT is a folder with that commit, of 0.4.0 or later, built by `make build`. Each fixture is an archive of
+CHECKOUT is a folder with that commit, of 0.5.0 or later, built by `make build`. Each fixture is an archive of
 
     node0/data, ...   data folders after kill -9: tables, and newer writes that are only in the log
     backups           two backups from before those writes. The second has the log since the first
@@ -10,7 +10,9 @@ CHECKOUT is a folder with that commit, of 0.4.0 or later, built by `make build`.
                       and at a point in time between the two backups
     flushed           `backups` and `expected.json` of other nodes, around a first patch and a FLUSHALL
 
-In the cluster, the last node is killed before the newer writes, so the other two keep hints for it.
+In the cluster, the last node is killed before the newer writes, so the other two keep hints for it. It also
+misses the expiry of strings (markers.py), changes of the shared users (users.py), and in a spread database
+two transactions across slots, which stay unfinished (across.py).
 The very last transactions are only in their leader's commit log, since its follower is frozen. What the
 release shows at the end is therefore asked of a copy of the folders, once it has finished those entries.
 
@@ -29,6 +31,8 @@ from pathlib import Path
 
 from resp_kv.cli.backups.points import written
 from tests.e2e.released import contents
+from tests.e2e.released.across import leave_across_slots
+from tests.e2e.released.markers import leave_markers, write_older_values
 from tests.e2e.released.patches import TEXT, change_long_values, write_long_values
 from tests.e2e.released.release import (
     RECORDED,
@@ -40,6 +44,7 @@ from tests.e2e.released.release import (
     maps,
     pairs,
 )
+from tests.e2e.released.users import SHARING, change_users, write_acl_files
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import encoded
 
@@ -251,7 +256,7 @@ def record_after_restart(cluster, write, unfinished):
         for database, (text, *_) in unfinished.items():
             write.select(database)
             eventually(lambda text=text: ask(write.link, "GET", text) != "before")
-        shown = {"end": write.record(["KV.RING", "PARTITIONS"]),
+        shown = {"end": write.record(["KV.RING", "PARTITIONS"]), "users": ask(write.link, "ACL", "LIST"),
                  "unfinished": contents.record(write.link, unfinished, [])}
         cluster.kill(0)
         cluster.kill(1)
@@ -330,17 +335,24 @@ def three_nodes(program, folder, options=()):
     with (tempfile.TemporaryDirectory() as scratch,
           ReleaseCluster(program, Path(scratch), *KEEP_LOG, *options) as cluster):
         back_up_around_a_flush(program, folder / "flushed", cluster[0])
-    with ReleaseCluster(program, folder, *KEEP_LOG, *options) as cluster:
+    cluster = ReleaseCluster(program.through(RECORDED / "stalling.py"), folder, *KEEP_LOG, *SHARING, *options)
+    write_acl_files(cluster.nodes)
+    with cluster:
         write = Writer(cluster[0])
         ask(write.link, "KV.CONSISTENCY", "WRITE", "ALL")
         write_first(write)
+        write_older_values(write)
         for _ in range(2):                 # the second round sets the line below which tombstones may go
             repair(cluster)
         backed_up = save_and_back_up(program, folder, cluster.nodes, write)
         cluster.kill(2)
         cluster.wait_for_down(2)
         ask(write.link, "KV.CONSISTENCY", "WRITE", "QUORUM")
+        leave_markers(cluster.running(), write)
+        change_users(write.link)
         write_tail(write)
+        if options != STANDALONE:
+            leave_across_slots(cluster.running(), write)
         assert sum(row["count"] for node in cluster.running() for row in maps(node.link(), "KV.HINTS"))
         return backed_up | record_after_restart(cluster, write, leave_unfinished(cluster, write))
 

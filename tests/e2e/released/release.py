@@ -4,6 +4,7 @@ A checkout is a folder in which `make build` has run. The recorders use this mod
 tests use it for today's code, so that both are asked in the same way.
 """
 
+import copy
 import subprocess
 import sys
 from pathlib import Path
@@ -16,7 +17,7 @@ from tests.e2e.two_servers import TIMEOUT_S, Link
 RECORDED = Path(__file__).parent
 # The released commits, oldest first, with the version that each reports. Each has a folder in RECORDED.
 VERSIONS = {"aec4b5b": "0.1.0", "4d75ed3": "0.1.0", "db749e9d": "0.1.0", "ae7cf418": "0.2.0",
-            "b671f77f": "0.3.0", "c2faaff0": "0.4.0"}
+            "b671f77f": "0.3.0", "c2faaff0": "0.4.0", "9b1d401b": "0.5.0"}
 RELEASES = tuple(VERSIONS)
 STANDALONE = ("--cluster-standalone", "yes")
 
@@ -27,6 +28,12 @@ class Program:
     def __init__(self, checkout=None, prefix=()):
         # -I keeps the current folder, which is today's checkout, off the module path.
         self.python = (*prefix, *((f"{checkout}/.venv/bin/python", "-IB") if checkout else (sys.executable,)))
+
+    def through(self, script):
+        """Return the same program, whose arguments go to a script of its Python."""
+        program = copy.copy(self)
+        program.python = (*self.python, str(script))
+        return program
 
     def output(self, *arguments):
         """Run its Python with these arguments, and return the standard output."""

@@ -6,6 +6,7 @@ import tarfile
 import pytest
 
 from cluster.placement.cluster_version import NEWEST
+from cluster.placement.keys import HINTS_FIRST
 from engine import Engine
 from resp_kv.cli.backups.target import Target
 from resp_kv.shell.cluster.unsynced import boot_id
@@ -24,14 +25,17 @@ from tests.e2e.released.release import (
     ask,
     maps,
 )
+from tests.e2e.released.users import ACL_FILE, SHARING
 from tests.e2e.server import eventually
+from tests.e2e.test_marker_copies import records_in
 from tests.e2e.two_servers import free_port
 
 TODAY = Program()
 WITH_BACKUPS = RELEASES[1:]
 WITH_ARCHIVED_LOGS = RELEASES[3:]
 WITH_PATCHES = RELEASES[5:]
-CLUSTER_VERSIONS = {"ae7cf418": 1, "b671f77f": 2, "c2faaff0": 3}
+WITH_CLUSTER_STATE = RELEASES[6:]          # test_released_cluster_state.py
+CLUSTER_VERSIONS = {"ae7cf418": 1, "b671f77f": 2, "c2faaff0": 3, "9b1d401b": 4}
 CLUSTERS = [*((release, "three-nodes") for release in RELEASES),
             *((release, "three-standalone") for release in RELEASES[2:])]
 PATCHED = [(release, name) for release in WITH_PATCHES
@@ -57,7 +61,8 @@ def note_boot(folder, boot):
 def stopped_cluster(folder, name):
     """Return the three nodes in a folder, with free ports in place of those that they once had."""
     mode = STANDALONE if name == "three-standalone" else ()
-    cluster = ReleaseCluster(TODAY, folder, *OPTIONS, *mode, start=False)
+    sharing = SHARING if (folder / "node0/data" / ACL_FILE).exists() else ()
+    cluster = ReleaseCluster(TODAY, folder, *OPTIONS, *mode, *sharing, start=False)
     ports = {json.loads((node.data / "node.json").read_text())["node_id"]: node.port
              for node in cluster.nodes}
     for node in cluster.nodes:
@@ -95,6 +100,12 @@ def assert_takes_writes(node):
 
 def hints_of(cluster, field):
     return sum(row[field] for node in cluster.nodes[:2] for row in maps(node.link(), "KV.HINTS"))
+
+
+def stored_hints(release, name, folder):
+    """Return how many hints a fixture has, counted in a copy of it."""
+    unpack(release, name, folder)
+    return sum(len(records_in(data, HINTS_FIRST, HINTS_FIRST + 1)) for data in folder.glob("node*/data"))
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -154,6 +165,8 @@ def test_a_cluster_opens_whole_and_delivers_its_hints(release, name, tmp_path):
         # A finished entry replaces the hints of its keys, which are then counted twice and replayed once.
         replaced = sum(command[0] == "TYPE" for command, _ in expected.get("unfinished", []))
         kept = eventually(lambda: hints_of(cluster, "count")) - replaced
+        if release in WITH_CLUSTER_STATE and name == "three-nodes":
+            kept = stored_hints(release, name, tmp_path / "copy")      # resolvers replace hints at any time
         assert all(row["purged-below-ms"] > 0 for row in maps(cluster[0].link(), "KV.PARTITIONS"))
         cluster.start(2)
         eventually(lambda: not hints_of(cluster, "count"))

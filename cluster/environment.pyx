@@ -43,6 +43,10 @@ cdef class Environment:
         """The monotonic clock at this moment, not of the turn; it goes on while the machine sleeps."""
         return self.monotonic_ms
 
+    def slept_ms(self):
+        """For how long the machine has been suspended in all, which `monotonic_ms` leaves out."""
+        return 0
+
     def hardware_us(self):
         """A clock in microseconds that no time service slews. It may stand still while the machine sleeps."""
         return self.monotonic_ms * 1000

@@ -28,6 +28,7 @@ from cluster.items.replica import IndexedReplica
 from cluster.leases.limit import LeaseLimit
 from cluster.members import membership
 from cluster.members.certain_time import CertainTime, Reading
+from cluster.members.clock_jumps import ClockJumps
 from cluster.members.detector import DOWN
 from cluster.members.founding import Settings
 from cluster.members.timekeeper import Timekeeper
@@ -96,16 +97,19 @@ class ClusterNode(membership.Events):
 
     `votes` is what it had written down as a voter (cluster/topology/voter.py), and `promised` the
     cluster version (upgrade.py there). `is_suspect`: its store may have lost acknowledged writes.
-    `lease_limit` is the content of the file of cluster/leases/limit.py.
+    `lease_limit` is the content of the file of cluster/leases/limit.py, and `clock_step` of that of
+    cluster/members/clock_jumps.py.
 
     `events` (membership.Events) hears of all that the membership tells, after the parts here have."""
 
     def __init__(self, env, me, generation, options=None, *, document=None, votes=b"", seeds=(),
                  founding=None, gossip=None, events=None, promised=OLDEST, is_suspect=False,
-                 lease_limit=None):
+                 lease_limit=None, clock_step=None):
         self.env, self.events = env, events or membership.Events()
         self.is_sure, self.is_asking = document is not None, False
         self.timekeeper = Timekeeper(0, -1, env.clock.drift_ms_max)
+        self.clock_jumps = ClockJumps(env, self.timekeeper, clock_step, self.on_clock_changed,
+                                      lambda: self.membership.meet_all())
         self.certain_time = CertainTime(env.clock, wall_ms(env.store.greatest_hlc()))
         self.replica = IndexedReplica(env)
         self.coordinator = Coordinator(env, self.replica)
@@ -256,6 +260,7 @@ class ClusterNode(membership.Events):
         if now_ms >= self.hints_ms:
             self.hints_ms = now_ms + HINTS_MS
             self.hints.retry()
+            self.clock_jumps.follow_step()
             self.certain_time.observe(now_ms)
             if self.reviews_hints and self.marker_time().now_ms:
                 self.hint_review.tick(now_ms)
@@ -272,14 +277,9 @@ class ClusterNode(membership.Events):
                          or self.repairer.has_backlog or coordinator.behind.requests
                          or coordinator.behind.frames))
 
-    def clock_is_heard(self, member, clock_ms):
-        """What the clock of another member shows. True: this node goes by another time from now on, or knows
-        at last what time it is."""
-        if not self.timekeeper.heard(member, clock_ms, self.env.monotonic_ms):
-            return False
-        self.env.clock.now_ms = self.timekeeper.at(self.env.monotonic_ms)
+    def on_clock_changed(self):
         self.know_time()
-        return True
+        self.events.on_clock_changed()
 
     def trust_clock(self):
         """An operator says that the time is right, while most members are down."""

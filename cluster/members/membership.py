@@ -107,6 +107,9 @@ class Events:
     def on_refusal(self, sentence):
         """A node does not want this one, or this one does not want that; for the log."""
 
+    def on_clock_changed(self):
+        """The time is agreed on or has moved, the system clock has jumped, or a suspend has been decided."""
+
     def on_halt(self, invariant):
         """This node has halted (Environment.halt): close its connections. It has a turn of its own."""
 
@@ -214,6 +217,11 @@ class Membership:
         """Send a member the document that this node goes by, or a newer one."""
         self.send(self.address_of(member), encode_document(
             member, self.table.rows[member].generation, (document or self.document).json))
+
+    def meet_all(self):
+        """Gossip with every other member now, unless gossip has not started or has stopped."""
+        if self.document is not None and self.timer is not None:
+            self.meet([member for member in self.document.present if member != self.index])
 
     def note_refused(self, member):
         """Connecting to the member was refused: nothing is routed there from now on."""

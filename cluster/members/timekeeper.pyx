@@ -8,8 +8,8 @@ behind would make it disbelieve all others. So a node goes by the majority:
     the system clock is set      (it moves against the monotonic clock by more than half the drift): the node
                                  stays on the old line, in the same turn, until it has heard whether the new
                                  time is right
-    a majority, this node        go by the system clock: the usual case. Also after the machine was suspended,
-    included, is near it         when the monotonic clock stood still
+    a majority, this node        go by the system clock: the usual case
+    included, is near it
     a majority without it is     go by theirs, the median
     near each other elsewhere
     neither                      leave it as it is: two members that disagree cannot tell who is right
@@ -22,6 +22,7 @@ Members that were declared dead do not count, neither among all nor among those 
 
 What the others show is their corrected time. So when all have gone astray together, each has the others for
 a witness that its own clock is wrong. A correction therefore goes back slowly, as far as the others allow.
+A suspend, and a step forward that most system clocks share, end it at once (clock_jumps.py).
 
 "Near" is within `max-clock-drift`. The others' time comes with greetings and gossip. A message is late by
 what it took, and a node that was frozen finds those of half a minute in its sockets: so of each member the
@@ -72,10 +73,6 @@ cdef class Timekeeper:
         """`time`, for Python."""
         return self.time(wall_ms, monotonic_ms)
 
-    def at(self, monotonic_ms):
-        """The time to go by at a moment of the last turn."""
-        return self.offset_ms + self.correction_ms + monotonic_ms
-
     def heard(self, int member, clock_ms, monotonic_ms):
         """What a member's clock shows, and when that was heard. Returns whether the correction changed, or
         the time is agreed now."""
@@ -95,6 +92,18 @@ cdef class Timekeeper:
         if clock_ms >= known[0] + monotonic_ms - age_ms // SLEWED - 1:
             return True
         return age_ms > old_ms and monotonic_ms >= self.drained_ms
+
+    def move(self, by_ms, times_ms, monotonic_ms):
+        """Go by another time, which the members in `times_ms` show too, or are about to. All else that was
+        heard is dropped, since it would pull this node back."""
+        self.correction_ms += by_ms
+        self.heard_of = [(times_ms[member] - monotonic_ms, monotonic_ms) if member in times_ms else None
+                         for member in range(len(self.heard_of))]
+        self.heard_lately.clear()
+
+    def is_majority(self, others):
+        """Return whether these members and this node are a majority."""
+        return 2 * len({self.me, *self.witnesses.intersection(others)}) > self.members
 
     def trust(self):
         """Somebody who knows says that the time that this node goes by is right."""

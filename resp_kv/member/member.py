@@ -181,7 +181,9 @@ class LocalMember:
             self.router.masters_changed()
 
     def on_clock_changed(self) -> None:
-        """The time is agreed on or was corrected, so this node may serve from now on."""
+        """The time is agreed on or was corrected, so this node may serve from now on. After a suspend, its
+        clients wait until it knows the time."""
+        self.node.await_time(self.cluster_node.clock_jumps.is_waking)
         self.heartbeats.update_soon()
 
     def on_halt(self) -> None:

@@ -82,7 +82,7 @@ class Node(Running):
         self.processes = None           # as one of several `processes`: shell/processes/group.py
         self.own_script = self.remote_scripts = None       # on a cluster: shell/busy/scripts.py
         self.has_busy_database = False  # a script of a whole database is overdue at another node
-        self.is_holding_clients = False
+        self.is_holding_clients = self.is_awaiting_time = False
         self.relay = None               # takes messages to other nodes (member/relay.py)
         self.peer_calls = None          # and calls to them (member/peer_calls.py)
         self.waiting = Waiting(self.traffic, self.host.call_after_timeout)
@@ -263,8 +263,16 @@ class Node(Running):
         self.follow_pause()
         self.host.wake_paused()
 
+    def await_time(self, is_awaiting):
+        """Hold back all commands in the same way while the time is in doubt."""
+        if is_awaiting != self.is_awaiting_time:
+            self.is_awaiting_time = is_awaiting
+            self.follow_pause()
+            self.host.wake_paused()
+
     def follow_pause(self):
-        self.traffic.paused = ALL_PAUSED if self.is_holding_clients else PAUSED[self.pause_mode]
+        is_held = self.is_holding_clients or self.is_awaiting_time
+        self.traffic.paused = ALL_PAUSED if is_held else PAUSED[self.pause_mode]
         if self.has_busy_database and self.traffic.paused == RUNNING:
             self.traffic.paused = BUSY
 

@@ -1,4 +1,4 @@
-"""A small library in front of libc shifts CLOCK_REALTIME by what stands in a file."""
+"""A small library in front of libc shifts CLOCK_REALTIME and CLOCK_BOOTTIME by what stands in a file."""
 
 import os
 import shutil
@@ -19,14 +19,16 @@ static volatile int64_t *shift_ms;
 static int (*real)(clockid_t, struct timespec *);
 __attribute__((constructor)) static void begin(void) {
     int file = open(getenv("CLOCK_SHIFT"), O_RDONLY);
-    shift_ms = mmap(0, 8, PROT_READ, MAP_SHARED, file, 0);
+    shift_ms = mmap(0, 16, PROT_READ, MAP_SHARED, file, 0);
 }
 int clock_gettime(clockid_t id, struct timespec *now) {
     if (!real)
         real = dlsym(RTLD_NEXT, "clock_gettime");
     int result = real(id, now);
     if (result == 0 && id == CLOCK_REALTIME && shift_ms)
-        now->tv_sec += *shift_ms / 1000;
+        now->tv_sec += shift_ms[0] / 1000;
+    if (result == 0 && id == CLOCK_BOOTTIME && shift_ms)
+        now->tv_sec += shift_ms[1] / 1000;
     return result;
 }
 """
@@ -42,9 +44,10 @@ class Clock:
         source, library, self.file = folder / "clock.c", folder / "clock.so", folder / "shift"
         source.write_text(SHIFTED)
         subprocess.run([compiler, "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
-        self.file.write_bytes(bytes(8))
+        self.file.write_bytes(bytes(16))
         self.environment = {**os.environ, "LD_PRELOAD": str(library), "CLOCK_SHIFT": str(self.file)}
 
-    def shift(self, ms):
+    def shift(self, ms, slept_ms=0):
+        """`slept_ms` is the part of the shift that looks like a suspend."""
         with open(self.file, "r+b") as file:
-            file.write(struct.pack("=q", ms))
+            file.write(struct.pack("=qq", ms, slept_ms))

@@ -1,5 +1,6 @@
 """The system clock of one of three nodes is set wrong, and right again: clients notice nothing. Nor does a
-wrong clock leave a trace that was there before anybody else was.
+wrong clock leave a trace that was there before anybody else was. Jumps that all clocks share have a test at
+the end, and the simulator's scenario `clocks`.
 """
 
 import subprocess
@@ -9,6 +10,8 @@ import time
 import pytest
 import redis
 
+from cluster.members.clock_jumps import FILE
+from resp_kv.shell.durable_file import read_file
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.load import Load
 from tests.e2e.server import ROOT, eventually
@@ -148,6 +151,24 @@ def test_a_store_from_the_future_is_healed(cluster, clock):
     for number, node in enumerate(cluster.nodes):
         assert node.client().get("stuck") == (b"%d" % (number - 1) if number else b"1")
         assert node.client().set("stuck", number) and node.client().incr("counter") == number + 2
+
+
+def test_all_sleep_and_are_then_stepped(tmp_path, clock):
+    with Cluster(tmp_path, *FEW_PARTITIONS, start=False) as cluster:
+        restart(cluster, clock)
+        client = cluster[0].client()
+        client.set("yesterday", 1, ex=3600)
+        clock.shift(8 * HOUR_MS, slept_ms=8 * HOUR_MS)
+        assert near(client.time()[0] * 1000, time.time() * 1000 + 8 * HOUR_MS, 60_000)
+        assert client.get("yesterday") is None and client.set("today", 1, ex=3600)
+
+        clock.shift(10 * HOUR_MS, slept_ms=8 * HOUR_MS)
+        eventually(lambda: all(read_file(f"{node.data}/{FILE}") for node in cluster.nodes))
+        restart(cluster, clock)
+        assert cluster[0].client().get("today") == b"1"
+        said = subprocess.run([sys.executable, "-m", "resp_kv", "status", "--json", "--at",
+                               f"127.0.0.1:{cluster[0].port}"], cwd=ROOT, capture_output=True, text=True)
+        assert "(2.0 h) ahead of the cluster's time, which will follow" in said.stdout, said
 
 
 def restart(cluster, clock):

@@ -11,6 +11,7 @@ import random
 import pytest
 
 from cluster.bus.wire import BadFrame, frame_of, split_frame
+from cluster.members.clock_report import ClockReport
 from resp_kv.shell.cluster.handshake import PROTOCOL, Greeting
 from resp_kv.shell.cluster.peers import Peers
 from resp_kv.shell.sockets.link import Link
@@ -115,7 +116,7 @@ class Listener:
     def greeted(self, link, kind, body):
         self.heard.append((kind, body))
 
-    def gossiped(self, link, clock_ms, body):
+    def gossiped(self, link, header, body):
         self.heard.append(("G", body))
 
 
@@ -142,8 +143,11 @@ def test_a_link():
 class Shell:
     """As much of a ClusterShell as the handshake needs."""
 
-    cluster_id, node_id, generation, now_ms = "", "0" * 40, 1, 1_700_000_000_000
+    cluster_id, node_id, generation = "", "0" * 40, 1
     oldest_version = 1
+
+    def clock_report(self):
+        return ClockReport(1_700_000_000_000)
 
     def link_ready(self, link):
         raise AssertionError("a stranger without the secret was taken in")

@@ -78,6 +78,7 @@ class Machine:
         self.synced_us = 0                 # all that was stored before is on the disk
         self.stopped_us = -1
         self.resumed_us = 0
+        self.asleep_ms = 0                 # virtual time that its monotonic clock has left out
         self.emptied = self.dead = False   # its disk is new; it does not come back before the end
         self.is_suspect = False            # as the shell's file says (resp_kv/shell/cluster/unsynced.py)
         self.is_recovering = False         # it may lack something that it has acknowledged

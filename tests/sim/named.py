@@ -27,6 +27,7 @@
     bystanders   blocked clients get each element once while another node fails (waiting/bystanders.py)
     local-pushes   clients wait at QUORUM for what others push at LOCAL_QUORUM (waiting/local_pushes.py)
     markers   expired strings shrink while a node is absent, or clocks are wrong: see markers/
+    clocks    system clocks are stepped together or alone, and machines are suspended: see clocks/
     masters   Sentinels, the slots of a returned node and write pressure, under faults: see masters/
     revoked   users and passwords are revoked under faults, and stay so: see revoked/
     messages  scripts and transactions publish while their leaders fail: see messages/
@@ -76,6 +77,7 @@ from functools import partial
 from tests.sim.across.scenario import across
 from tests.sim.changes import draw_changes
 from tests.sim.clock import stream
+from tests.sim.clocks.scenario import clocks
 from tests.sim.disks.scenario import bank_disk, whole_disk
 from tests.sim.distance import distant
 from tests.sim.elements.growth import growth
@@ -475,6 +477,7 @@ SCENARIOS["contended"] = contended
 SCENARIOS["local-pushes"] = local_pushes
 SCENARIOS["across"] = across
 SCENARIOS["markers"] = markers
+SCENARIOS["clocks"] = clocks
 SCENARIOS["mixed"] = partial(mixed, draw_options)
 SCENARIOS |= {f"mixed-{name}": partial(mixed, SCENARIOS[name])
               for name in ("tempest", "register", "failover", "whole", "transactions", "waiting")}

@@ -229,9 +229,9 @@ class Network:
         whose clocks are right stay what they were.)"""
         one, other = self.world.machines[link.source].node, self.world.machines[link.target].node
         link.compared_ms = self.loop.now_ms
-        one_ms, other_ms = one.clock.now_ms, other.clock.now_ms
-        one.clock_is_heard(link.target, other_ms)
-        other.clock_is_heard(link.source, one_ms)
+        ones, others = one.whole.clock_jumps.report(), other.whole.clock_jumps.report()
+        one.clock_is_heard(link.target, others)
+        other.clock_is_heard(link.source, ones)
 
     def close(self, link):
         link.open, link.held = False, []

@@ -17,6 +17,7 @@ from cluster.centre_relay.receiver import NEVER_HELD
 from cluster.environment import Environment
 from cluster.leases.limit import FILE as LEASE_LIMIT_FILE
 from cluster.members import membership
+from cluster.members.clock_jumps import FILE as CLOCK_STEP_FILE
 from cluster.node import ClusterNode, Options
 from cluster.placement.keys import HINTS_FIRST
 from cluster.repair.anti_entropy import Options as RepairOptions
@@ -64,7 +65,7 @@ class Node(Environment, membership.Events):
         self.store = EngineStore(engine)
         if machine.emptied:
             self.note_lost_disk()
-        self.monotonic_ms = world.loop.now_ms
+        self.monotonic_ms = world.loop.now_ms - machine.asleep_ms
         self.inbox, self.frames, self.answers, self.replies = [], [], [], []
         self.unhurried = {}                # member -> the frames that wait for the next one
         self.files = []                    # that are still to be written
@@ -90,6 +91,7 @@ class Node(Environment, membership.Events):
             seeds=list(self.world.numbers)[:options.founders] if options.changes else (),
             gossip=membership.Options(period_ms=options.gossip_ms), events=self,
             lease_limit=self.machine.files.get(LEASE_LIMIT_FILE),
+            clock_step=self.machine.files.get(CLOCK_STEP_FILE),
             is_suspect=self.machine.is_suspect and self.world.canary.suspects())
         self.replica, self.coordinator = self.whole.replica, self.whole.coordinator
         self.use_centre_relay(self.coordinator.roster.centre_relay)
@@ -274,20 +276,20 @@ class Node(Environment, membership.Events):
         self.end_turn()
 
     def read_clock(self):
-        now_ms = self.monotonic_ms = self.loop.now_ms
-        self.clock.now_ms = self.whole.timekeeper.now_ms(self.machine.wall_ms(), now_ms)
+        keeper = self.whole.timekeeper
+        correction_ms = keeper.correction_ms
+        now_ms = self.monotonic_ms = self.loop.now_ms - self.machine.asleep_ms
+        self.clock.now_ms = keeper.now_ms(self.machine.wall_ms(), now_ms)
+        if keeper.correction_ms != correction_ms:
+            self.whole.clock_jumps.note_jump(correction_ms - keeper.correction_ms)
 
     def doubts_time(self):
         timekeeper = self.whole.timekeeper
         return not timekeeper.agreed or timekeeper.correction_ms != 0
 
-    def clock_is_heard(self, member, clock_ms):
+    def clock_is_heard(self, member, report):
         self.read_clock()
-        if self.whole.clock_is_heard(member, clock_ms):
-            self.on_clock_changed()
-
-    def on_clock_changed(self):
-        """The time is agreed on, or was corrected."""
+        self.whole.clock_jumps.hear(member, report)
 
     def end_turn(self):
         engine = self.engine

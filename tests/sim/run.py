@@ -24,6 +24,7 @@ from cluster.placement.cluster_version import NEWEST
 from tests.sim.across.world import AcrossWorld
 from tests.sim.bound import Hang
 from tests.sim.checkers import Violation
+from tests.sim.clocks.world import ClockWorld
 from tests.sim.disks.world import BankDiskWorld, WholeDiskWorld
 from tests.sim.distance import make_distant
 from tests.sim.failover.world import FailoverWorld
@@ -53,7 +54,7 @@ from tests.sim.world import World
 WORLDS = {"waiting": WaitingWorld, "transactions": BankWorld, "failover": FailoverWorld, "scans": ScanWorld,
           "whole": WholeWorld, "whole-full": WholeWorld, "register": FailoverWorld,
           "centres": FailoverWorld, "masters": MasterWorld, "tracking": TrackingWorld, "expiry": ExpiryWorld,
-          "subscriptions": SubscriptionWorld, "markers": MarkerWorld,
+          "subscriptions": SubscriptionWorld, "markers": MarkerWorld, "clocks": ClockWorld,
           "whole-rot": WholeWorld, "bystanders": BystanderWorld, "whole-disk": WholeDiskWorld,
           "bank-disk": BankDiskWorld, "watches": WatchWorld, "messages": MessageWorld,
           "revoked": RevokedWorld, "local-pushes": LocalPushWorld, "across": AcrossWorld}

@@ -34,7 +34,7 @@ long = partial(pytest.param, marks=pytest.mark.long)
 # These have tests of their own, which run several seeds.
 ELSEWHERE = ("tempest", "churn", "elements", "growth", "waiting", "transactions", "scans", "whole",
              "whole-full", "tracking", "expiry", "masters", "revoked", "watches", "messages", "subscriptions",
-             "markers", "across")
+             "markers", "across", "clocks")
 
 
 @pytest.mark.timeout(3600)

@@ -61,6 +61,7 @@ MEMORY = "/dev/shm"
 
 class World:
     node_class = ObservedNode
+    network_class = Network
     engine_options = ENGINE
 
     def __init__(self, options, keep_trace=False):
@@ -77,7 +78,7 @@ class World:
         self.document = self.first_document()
         self.machines = [Machine(self, i, self.folder, self.draw_clock(i))
                          for i in range(options.nodes)]
-        self.network = Network(self)
+        self.network = self.network_class(self)
         self.operations = []
         self.uncommitted = []              # (Key, Restamp) of runs in the log that no replica has stored yet
         self.once_counts = Counter()

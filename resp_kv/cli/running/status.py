@@ -16,7 +16,7 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import console, escape, print_table, say
 from resp_kv.cli.running.advice import NO_NODE, Adviser
 from resp_kv.cli.running.centres import Centre, centres_in, show_centres
-from resp_kv.cli.running.clocks import complaints_about_clock
+from resp_kv.cli.running.clocks import complaints_about_clocks
 from resp_kv.cli.running.damage import complaints_about_damage
 from resp_kv.cli.running.dead_data import dead_data_in, lines_about
 from resp_kv.cli.running.imports import stopped_imports
@@ -181,6 +181,7 @@ def complaints(sight):
                "until they have moved")
     for address, info in sight.told.items():
         yield from complaints_about(address, info)
+    yield from complaints_about_clocks(sight.members, sight.told)
     for transfer in sight.transfers:
         yield transfer.sentence
     if sight.hints:
@@ -237,7 +238,6 @@ def complaints_about(address, info):
         yield (f"{address} is copying its data from the others (partitions left: "
                f"{info['repair_partitions_refilling']})")
     yield from obstacles_in(address, info)
-    yield from complaints_about_clock(address, info)
 
 
 def about_disk(address: str, fault: str) -> str:

@@ -68,6 +68,9 @@ def shown(client, own, newest_hlc, records_ahead):
 def members(client, keeper, now_ms):
     """By how much the clock of each other one is ahead of the time here; empty: it was not heard lately."""
     heard = keeper.shown(client.node.monotonic_ms)
+    for member, report in client.node.cluster.cluster_node.clock_jumps.reports().items():
+        if not report.is_confirmed:        # the Timekeeper may not have been told
+            heard[member] = report.time_ms
     return {line.id: "" if clock_ms is None else clock_ms - now_ms
             for line, clock_ms in zip(lines(client), heard, strict=True)
             if not line.is_myself and line.state != GONE}

@@ -327,7 +327,7 @@ def cluster(node):
     return [*lines, ("clock_agreed", int(node.cluster.timekeeper.agreed)),
             ("moves_obstacle", node.cluster.moves_obstacle()), *node.router.across.stats().items(),
             ("stop_announced", int(node.monotonic_ms < node.cluster.stop_announced_until_ms)),
-            *empty_user_files(node)]
+            *empty_user_files(node), *node.cluster.cluster_node.clock_jumps.stats().items()]
 
 
 def empty_user_files(node):

@@ -276,7 +276,7 @@ cdef class RoutedJob(Task):
         if not self.coordinator.roster.is_responsive(self.member):     # only its successor can answer
             begin_wait(&self.deadline.waits, self.coordinator.env, FOR_ELECTION)
         Recovery(self.router, job, queries, request.text, self.recovered, self.run_again).start(
-            request.expires_ms, self.deadline)
+            request.began_ms, request.expires_ms, self.deadline)
         return True
 
     cdef bint may_begin(self) except -1:

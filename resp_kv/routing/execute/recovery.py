@@ -8,7 +8,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from cluster.atomic.receipts import CANCELLED, REPLIED, settle
+from cluster.atomic.receipts import CANCELLED, RECEIPT_MS, REPLIED, settle
 from cluster.atomic.task import Levels
 from cluster.bus.deadline import Deadline
 from cluster.bus.wire import STRICT, BadFrame
@@ -63,9 +63,10 @@ class Recovery:
         self.outcomes: dict[int, bytes] = {}
         self.has_ended = False
 
-    def start(self, due_ms: int, deadline: Deadline) -> None:
-        """Begin to ask. While enough replicas answer, that goes on from `due_ms` to the job's Deadline."""
-        self.deadline = deadline
+    def start(self, began_ms: int, due_ms: int, deadline: Deadline) -> None:
+        """Begin to ask about the attempt of `began_ms`. While enough replicas answer, that goes on from
+        `due_ms` to the job's Deadline."""
+        self.began_ms, self.deadline = began_ms, deadline
         self.env.call_later(max(0, due_ms - self.env.monotonic_ms), self.give_up)
         for partition in self.queries:
             self.ask(partition)
@@ -87,7 +88,10 @@ class Recovery:
 
     def conclude(self) -> None:
         done = {partition: outcome for partition, outcome in self.outcomes.items() if outcome != CANCELLED}
-        if not done:
+        gained_ms = self.router.node.cluster.cluster_node.clock_jumps.gained_ms(self.began_ms)
+        if len(done) < len(self.outcomes) and gained_ms > RECEIPT_MS // 2:
+            self.answer(None, self.error)      # a missing receipt may have expired during a suspend
+        elif not done:
             self.run_again()
         elif not all(outcome.startswith(REPLIED) for outcome in done.values()):
             self.answer(None, REPLY_LOST)

@@ -15,6 +15,7 @@ import random
 
 from cluster.bus.wire import BadFrame
 from cluster.leases.limit import FILE as LEASE_LIMIT_FILE
+from cluster.members.clock_jumps import FILE as CLOCK_STEP_FILE
 from cluster.members.detector import period_of
 from cluster.members.founding import Settings
 from cluster.members.gossip_format import BadGossip
@@ -83,6 +84,7 @@ class ClusterShell(Events):
         self.directory = server.directory
         self.environment.keeper = Keeper(server.directory, self.loop)
         self.peers_ms = 0
+        self.logged_lead_ms = 0
         self.told = None                   # the last document that the log has told of
         self.readiness = None              # from the first document on
         self.first_ip = announced_ip(self.config)
@@ -103,8 +105,10 @@ class ClusterShell(Events):
                               config.get("cluster-version") or NEWEST),
             gossip=GossipOptions(period_ms=period_of(config.get("cluster-node-timeout"))), events=self,
             promised=promised_version(self.directory), is_suspect=self.unsynced.is_suspect,
-            lease_limit=read_file(self.path_of(LEASE_LIMIT_FILE)))
+            lease_limit=read_file(self.path_of(LEASE_LIMIT_FILE)),
+            clock_step=read_file(self.path_of(CLOCK_STEP_FILE)))
         self.driver.timekeeper = self.cluster_node.timekeeper
+        self.driver.after_jump = self.cluster_node.clock_jumps.note_jump
         self.membership, self.coordinator = self.cluster_node.membership, self.cluster_node.coordinator
         self.disk_judge = self.cluster_node.standings.disk_judge
         self.disk_judge.disk = self.server.disk_health
@@ -434,7 +438,7 @@ class ClusterShell(Events):
             # It greeted before it was a member. (Later documents must not repeat what its clock showed then.)
             # By the time of this turn, as all clocks: a turn that founds a cluster may be long.
             since_ms = self.environment.monotonic_ms - link.state.ready_ms
-            self.heard_clock(link, link.state.other.clock_ms + since_ms)
+            self.heard_clock(link, link.state.other.clock_report.later(since_ms))
 
     def is_spare(self, link):
         """Return whether a link goes to a seed's name, while another one goes to the address that the same
@@ -506,24 +510,26 @@ class ClusterShell(Events):
         return link.state.other.cluster == self.cluster_id or \
             self.membership.table.rows[link.member].heartbeat > 0
 
-    @property
-    def now_ms(self):
-        return self.server.clock.now_ms
+    def clock_report(self):
+        return self.cluster_node.clock_jumps.report()
 
-    def heard_clock(self, link, clock_ms):
-        """What the clock of the node at the other end shows."""
-        document, keeper = self.cluster_node.document, self.cluster_node.timekeeper
-        member = -1 if document is None else document.indices.get(link.node_id, -1)
-        before_ms = keeper.correction_ms
-        if member < 0 or not self.cluster_node.clock_is_heard(member, clock_ms):
-            return
+    def heard_clock(self, link, report):
+        """What the clocks of the node at the other end show."""
+        document = self.cluster_node.document
+        if document is not None and link.node_id in document.indices:
+            self.cluster_node.clock_jumps.hear(document.indices[link.node_id], report)
+
+    def on_clock_changed(self):
         self.member.on_clock_changed()
-        if keeper.correction_ms:
-            log.warning("the system clock is %d ms away from that of most nodes; this node goes by "
-                        "theirs until it is set right", -keeper.correction_ms)
+        clock, jumps = self.server.clock, self.cluster_node.clock_jumps
+        before_ms, self.logged_lead_ms = self.logged_lead_ms, jumps.lead_ms
+        if jumps.is_waking:
+            log.warning("the machine was suspended for %d ms", jumps.sleep_ms)
+        elif abs(jumps.lead_ms) > clock.drift_ms_max // 2:
+            log.warning("the system clock is %d ms away from the cluster's time, which this node goes by; "
+                        "`resp-kv status` says what to do", jumps.lead_ms)
         elif before_ms:
-            log.warning("the system clock is right again")
-        clock = self.server.clock
+            log.warning("this node goes by its system clock again")
         ahead_ms = (clock.last >> 16) - clock.now_ms
         if ahead_ms > clock.drift_ms_max:
             log.error("this node has given out timestamps that are %d ms ahead, because most clocks were: "

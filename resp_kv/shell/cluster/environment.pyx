@@ -3,7 +3,8 @@
 from time import CLOCK_MONOTONIC_RAW, clock_gettime_ns, thread_time_ns
 
 from cluster.bus.wire cimport ACKNOWLEDGE
-from resp_kv.node.traffic cimport boot_ms
+from libc.stdint cimport int64_t
+from resp_kv.node.traffic cimport boot_ms, monotonic_ns
 from resp_kv.shell.sockets.link cimport KIND_AT, Link
 
 from resp_kv.resp.held import HeldBytes
@@ -43,6 +44,9 @@ cdef class ShellEnvironment(Environment):
 
     cpdef uint64_t steady_ms(self):
         return boot_ms()
+
+    def slept_ms(self):
+        return <int64_t>boot_ms() - <int64_t>(monotonic_ns() // 1_000_000)
 
     def hardware_us(self):
         return clock_gettime_ns(CLOCK_MONOTONIC_RAW) // 1000

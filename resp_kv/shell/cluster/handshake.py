@@ -9,7 +9,8 @@
     nonce  := 32 hexadecimal digits, drawn anew for each connection by each side
     proof  := HMAC-SHA256 under the secret, as 64 hexadecimal digits, over
               role | nonce a | nonce b | the proof before it, if there is one | who it is
-    who    := {"cluster", "node", "generation", "clock_ms", "expects", "oldest", "newest"} as JSON
+    who    := {"cluster", "node", "generation", "clock_ms", "expects", "oldest", "newest", "system_ms",
+              "clock_flags"} as JSON; releases before 0.6.0 leave out the last two
 
 So nobody who does not know the secret learns more than a random number and the version of the protocol, and
 of what he says nothing but that version is read. A proof is good for one connection (both nonces are in it),
@@ -40,6 +41,7 @@ import time
 from enum import Enum
 from typing import NamedTuple
 
+from cluster.members.clock_report import ClockReport
 from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.placement.document import is_id
 from cluster.placement.member import is_number
@@ -51,6 +53,7 @@ VERSION_MAX = 999
 PROOF_BYTES = 64
 OPENER, ACCEPTOR = b"opener", b"acceptor"
 CHANNEL_KEY_BYTES = 16
+OPTIONAL_FIELDS = ("system_ms", "clock_flags")     # of an Identity; they are left out if 0
 
 
 class BadGreeting(ValueError):
@@ -96,9 +99,16 @@ class Identity(NamedTuple):
     expects: str = ""      # of an opener: the id of the member that it knows at this address, if any
     oldest: int = OLDEST   # of the cluster versions that it can speak
     newest: int = NEWEST
+    system_ms: int = 0
+    clock_flags: int = 0
+
+    @property
+    def clock_report(self):
+        return ClockReport(self.clock_ms, self.system_ms, self.clock_flags)
 
     def encoded(self):
-        return json.dumps(self._asdict()).encode()
+        return json.dumps({name: value for name, value in self._asdict().items()
+                           if value or name not in OPTIONAL_FIELDS}).encode()
 
 
 class Greeting:
@@ -219,13 +229,14 @@ def nonce_of(text):
 def identity_of(text, me):
     """The node that has proved itself, if it may talk to this one."""
     try:
-        words = json.loads(text)
+        words = dict.fromkeys(OPTIONAL_FIELDS, 0) | json.loads(text)
         other = Identity(*[words[name] for name in Identity._fields])
     except (ValueError, KeyError, TypeError, RecursionError):
         raise BadGreeting("a damaged greeting") from None
     if not (type(other.generation) is type(other.clock_ms) is int and is_id(other.node)
             and is_number(other.oldest, 1, VERSION_MAX) and is_number(other.newest, other.oldest, VERSION_MAX)
             and 0 <= other.generation < 1 << 32 and 0 <= other.clock_ms < 1 << 47
+            and is_number(other.system_ms, 0, 1 << 47) and is_number(other.clock_flags, 0, 1 << 32)
             and all(name == "" or is_id(name) for name in (other.cluster, other.expects))):
         raise BadGreeting("a greeting of nobody")
     if me.cluster and other.cluster and me.cluster != other.cluster:

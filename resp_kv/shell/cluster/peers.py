@@ -31,6 +31,7 @@ from collections import Counter, deque
 from contextlib import suppress
 
 from cluster.bus.wire import BadFrame, frame_of
+from cluster.members.clock_report import ClockReport
 from resp_kv.config.addresses import BUS_PORT_OFFSET
 from resp_kv.shell.cluster.handshake import (
     BadGreeting,
@@ -386,9 +387,10 @@ class Peers:
         self.driver.flush_now()
 
     def identity_for(self, link):
-        shell = self.shell
-        return Identity(shell.cluster_id, shell.node_id, shell.generation, shell.now_ms,
-                        shell.member_id_at(link.address) if link.outgoing else "", shell.oldest_version)
+        shell, clocks = self.shell, self.shell.clock_report()
+        return Identity(shell.cluster_id, shell.node_id, shell.generation, clocks.time_ms,
+                        shell.member_id_at(link.address) if link.outgoing else "", shell.oldest_version,
+                        system_ms=clocks.system_ms, clock_flags=clocks.flags)
 
     def greeted(self, link, kind, body):
         """A frame of the handshake. Raises BadFrame."""
@@ -448,11 +450,11 @@ class Peers:
         link.ready, link.node_id, link.state.ready_ms = True, other.node, self.now_ms
         self.strangers.pop(link, None)
         self.drop_surplus(link)
-        apart_ms = other.clock_ms - self.shell.now_ms
+        apart_ms = other.clock_ms - self.shell.clock_report().time_ms
         if abs(apart_ms) > CLOCKS_APART_MS:
             self.complain(link.node_id, f"its clock is {apart_ms} ms off ours; writes may be refused "
                                         "(directive max-clock-drift)")
-        self.shell.heard_clock(link, other.clock_ms)
+        self.shell.heard_clock(link, other.clock_report)
         if link.outgoing:
             self.retries.pop(link.address, None)
             self.complaints.pop(link.address, None)
@@ -512,9 +514,9 @@ class Peers:
         self.driver.flush_now()
         return sent
 
-    def gossiped(self, link, clock_ms, payload):
-        if clock_ms:
-            self.shell.heard_clock(link, clock_ms)
+    def gossiped(self, link, header, payload):
+        if time_ms := header["sent_hlc"] >> 16:
+            self.shell.heard_clock(link, ClockReport(time_ms, header["hlc"] >> 16, header["flags"]))
         reply = self.shell.take_gossip(link, payload)
         if reply is not None and not link.closed:
             self.driver.send_link(link, self.gossip_frame(reply))
@@ -524,7 +526,8 @@ class Peers:
         self.shell.member.receive(link.member, kind, header, key, body)
 
     def gossip_frame(self, payload):
-        return frame_of("G", sent_hlc=self.shell.now_ms << 16, body=payload)
+        time_ms, system_ms, flags = self.shell.clock_report()
+        return frame_of("G", sent_hlc=time_ms << 16, hlc=system_ms << 16, flags=flags, body=payload)
 
 
 def add_traffic(link, sent, received):

@@ -111,7 +111,7 @@ cdef class Link:
         elif frame.kind == PART:
             self.join_part(frame, coordinator)
         elif frame.kind == GOSSIP:
-            self.peers.gossiped(self, frame.header.sent_hlc >> 16, frame.body[:frame.body_bytes])
+            self.peers.gossiped(self, dict(frame.header), frame.body[:frame.body_bytes])
         elif is_about_clients(frame.kind):
             if self.member >= 0:
                 self.peers.relayed(self, chr(frame.kind), dict(frame.header), frame.key[:frame.key_bytes],

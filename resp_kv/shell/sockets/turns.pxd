@@ -25,6 +25,7 @@ cdef class Turns:
     cdef bint has_stalled                          # set by the thread of busy/stalls.pyx
     cdef public object after_stall                 # called then, when the clocks are read next
     cdef public object after_pause                 # on a cluster: hears of a long time between two readings
+    cdef public object after_jump                  # with a timekeeper: hears of each jump that it cancels
     cdef int alert_sleepers(self) except -1
     cdef int note_turn(self, uint64_t now) except -1
     cdef void note_cpu(self) noexcept

@@ -2,6 +2,7 @@
 (links.pyx, driver.pyx)."""
 
 from cluster.bus.waits cimport FOR_LOOP, note_busy_turn, note_stall
+from libc.stdint cimport int64_t
 from posix.time cimport CLOCK_REALTIME, CLOCK_THREAD_CPUTIME_ID, clock_gettime, timespec
 from resp_kv.node.traffic cimport monotonic_ns
 
@@ -21,6 +22,7 @@ cdef class Turns:
         The same between the two clocks: read far apart they look as if the system clock had been set."""
         cdef timespec now
         cdef uint64_t monotonic, before_ms = self.told_monotonic_ms
+        cdef int64_t correction_ms
         cdef int _
         for _ in range(READINGS_MAX):
             monotonic = monotonic_ns()
@@ -28,13 +30,16 @@ cdef class Turns:
             if monotonic_ns() - monotonic < APART_NS_MAX:
                 break
         self.clock.now_ms = <uint64_t>now.tv_sec * 1000 + <uint64_t>now.tv_nsec // 1000000
+        if self.environment is not None:
+            self.environment.monotonic_ms = monotonic // 1000000
         if self.timekeeper is not None:
+            correction_ms = self.timekeeper.correction_ms
             self.clock.now_ms = self.timekeeper.time(self.clock.now_ms, monotonic // 1000000)
+            if self.timekeeper.correction_ms != correction_ms:
+                self.after_jump(correction_ms - self.timekeeper.correction_ms)
         if self.clock.now_ms != self.told_now_ms or monotonic // 1000000 != self.told_monotonic_ms:
             self.node.now_ms = self.told_now_ms = self.clock.now_ms
             self.node.monotonic_ms = self.told_monotonic_ms = monotonic // 1000000
-        if self.environment is not None:
-            self.environment.monotonic_ms = monotonic // 1000000
         if self.told_monotonic_ms >= before_ms + PAUSE_MS_MIN and self.after_pause is not None:
             note_stall(self.environment, FOR_LOOP, before_ms, self.told_monotonic_ms)
             self.after_pause(self.told_monotonic_ms - before_ms)

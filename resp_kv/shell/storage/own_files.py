@@ -8,6 +8,7 @@ import contextlib
 from pathlib import Path
 
 from cluster.leases.limit import FILE as LEASE_LIMIT_FILE
+from cluster.members.clock_jumps import FILE as CLOCK_STEP_FILE
 from cluster.placement.document import DOCUMENT_FILE
 from cluster.topology.upgrade import FILE as PROMISE_FILE
 from cluster.topology.voter import FILE as VOTES_FILE
@@ -46,7 +47,7 @@ def is_own(path: Path) -> bool:
         return name.endswith((".sst", ".cut")) or has_own_header(Disk(), str(path))
     return name in (*SMALL_FILES, USERS_FILE, PROMISE_FILE, CONFLICT_FILE, RESERVE_FILE, SUMMARIES_FILE,
                     HOLDINGS_FILE, SCRUB_FILE, UNSYNCED_FILE, SUPERBLOCK_FILE, LEASE_LIMIT_FILE,
-                    CURRENT, LOCK)
+                    CLOCK_STEP_FILE, CURRENT, LOCK)
 
 
 def remove_own(path: Path) -> None:

@@ -4,6 +4,7 @@ from types import SimpleNamespace
 
 from cluster.members.timekeeper import Timekeeper
 from resp_kv.shell.cluster.cluster_shell import ClusterShell
+from resp_kv.shell.cluster.handshake import Identity
 from tests.cluster.topology import document_of, member_of
 
 HOUR_MS = 3_600_000
@@ -17,11 +18,11 @@ def greeted_shell(clock_ms):
     shell.cluster_node = SimpleNamespace(document=document)
     shell.membership = SimpleNamespace(index=0)
     shell.peers, shell.environment = SimpleNamespace(now_ms=0), SimpleNamespace(monotonic_ms=0)
-    shell.heard_clock = lambda link, clock_ms: keeper.heard(
-        document.indices[link.node_id], clock_ms, shell.environment.monotonic_ms)
+    shell.heard_clock = lambda link, report: keeper.heard(
+        document.indices[link.node_id], report.time_ms, shell.environment.monotonic_ms)
     links = [SimpleNamespace(
         node_id=member_of(number).node_id, member=-1, outgoing=False, ready=True,
-        state=SimpleNamespace(ready_ms=0, round_trips_ms=[], other=SimpleNamespace(clock_ms=clock_ms)))
+        state=SimpleNamespace(ready_ms=0, round_trips_ms=[], other=Identity("", "", 1, clock_ms)))
         for number in (1, 2)]
     return shell, keeper, links
 

@@ -131,6 +131,7 @@ def test_damaged_greetings(body):
 
 @pytest.mark.parametrize("words", [
     {}, {"node": "a"}, {"node": "\n" * 40}, {"generation": -1}, {"generation": 1 << 32}, {"generation": True},
+    {"system_ms": "now"}, {"system_ms": -1}, {"clock_flags": None},
     {"clock_ms": "now"}, {"clock_ms": 1 << 60}, {"cluster": "x"}, {"oldest": 0}, {"oldest": 9},
     {"newest": "2"}, {"newest": 10**30}])
 def test_who_proves_to_be_nobody(words):

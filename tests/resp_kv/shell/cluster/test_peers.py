@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.bus.wire import BadFrame, frame_of, split_frame
+from cluster.members.clock_report import STEADY, ClockReport
 from resp_kv.shell.cluster.handshake import Greeting
 from resp_kv.shell.cluster.peers import (
     COMPLAINTS_MAX,
@@ -30,8 +31,11 @@ class Shell:
         self.ready, self.lost, self.gossip, self.clocks = [], [], [], []
         self.now_ms = time.time_ns() // 1_000_000
 
-    def heard_clock(self, link, clock_ms):
-        self.clocks.append((link.node_id, clock_ms))
+    def clock_report(self):
+        return ClockReport(self.now_ms, self.now_ms + 7, STEADY)
+
+    def heard_clock(self, link, report):
+        self.clocks.append((link.node_id, report))
 
     def member_id_at(self, address):
         return ""
@@ -194,6 +198,13 @@ def test_an_acceptor_takes_no_complaints():
     _, acceptor = pair()
     with pytest.raises(BadFrame):
         acceptor.link.feed(frame_of("E", body=b'{"error": "no"}'))
+
+
+def test_the_handshake_and_gossip_carry_both_clocks():
+    opener, acceptor = pair()
+    talk(opener, acceptor)
+    acceptor.link.feed(opener.peers.gossip_frame(b"round"))
+    assert acceptor.shell.clocks == [("a" * 40, opener.shell.clock_report())] * 2
 
 
 def test_a_clock_that_is_off_is_worth_a_line(caplog):

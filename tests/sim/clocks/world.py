@@ -1,0 +1,195 @@
+"""`python -m tests.sim --scenario clocks --seeds 100`: system clocks are stepped, and machines suspended.
+
+    ahead          most or all clocks are stepped forward, some seconds apart, and stay there
+    undone         the same, but they are set back within the minute
+    minority       fewer than half of the clocks are stepped, in either direction
+    back           most or all clocks are stepped back, and forward again after more than a minute
+    suspend        all machines sleep for hours
+    sleeper        the leader's machine sleeps while the others write, and may wake up cut off
+    false suspend  at most half of the machines report a suspend that did not happen
+
+A node may be down meanwhile, and one node or all may restart after a step. Each node has a client
+(client.py), and a lock is taken for an hour at the start. The invariants, by the names with which a run
+fails:
+
+    holds      the time does not jump before it should, and nobody else gets the lock until then
+    follows    it has jumped when it should, and the lock has ended
+    ordered    a counter is linearizable, whoever holds a lease or leads
+    unnoticed  no client gets an error from a jump alone
+    lasting    afterwards every node takes writes, and a new key with a TTL survives a restart of all
+"""
+
+from dataclasses import replace
+
+from cluster.members.clock_jumps import STEADY_MS
+from tests.sim.clocks.canaries import CANARIES
+from tests.sim.clocks.client import HOUR_MS, Checker, Client
+from tests.sim.clocks.node import ClockNetwork, ClockNode
+from tests.sim.costs.cluster import START_MS, SimulatedCluster
+from tests.sim.listeners.connection import Connection
+from tests.sim.markers.world import demand
+from tests.sim.scenario import PARTITIONS
+
+JUMPS_MS = (8 * HOUR_MS, 8 * HOUR_MS, 400 * 24 * HOUR_MS, 90_000, 5000)
+APART_MS_MAX = 3000            # between the steps of two clocks
+NOTICE_MS = 4000               # in which gossip reaches everybody
+
+
+class ClockWorld(SimulatedCluster):
+    node_class = ClockNode
+    network_class = ClockNetwork
+
+    def __init__(self, options, keep_trace=False):
+        super().__init__(replace(options, canary=""), min(3, options.nodes), PARTITIONS, {}, keep_trace)
+        self.watching = CANARIES[options.canary]
+        self.checker = Checker(self.loop)
+        self.skipped_ms = [0] * options.nodes      # of each machine's sleep, what took no virtual time
+        self.jump_ms = self.random.choice(JUMPS_MS)
+        self.present = self.random.sample(self.machines, options.nodes)
+        self.majority = options.nodes // 2 + 1
+        self.has_other_faults = False
+
+    def live(self):
+        self.start(self.machines)
+        client = self.connect(0, 1)
+        client.call("SET", "lock", "first", "NX", "PX", HOUR_MS)
+        client.call("INCR", "counter")
+        self.clients = [Client(self, machine) for machine in self.machines]
+        self.wait_ms(self.random.uniform(1000, 2000))
+        if self.options.has_absent and self.options.nodes > 2 and self.options.layout != "sleeper":
+            self.has_other_faults = True
+            self.present.pop().crash(False)
+        getattr(self, f"live_{self.options.layout.replace(' ', '_')}")()
+
+    def heal(self):
+        errors = [] if self.has_other_faults else self.checker.errors
+        demand(not errors, "unnoticed", f"{len(errors)} errors, such as {errors[:1]}")
+        self.start(self.machines)
+
+    def judge(self):
+        has_ended = self.connect(0, 1).call("GET", "lock") != b"first"
+        demand(has_ended == (self.checker.jump_ms > HOUR_MS), "holds" if has_ended else "follows",
+               "the first lock has ended" if has_ended else "the first lock has outlived its TTL")
+        self.write_everywhere("before")
+        self.restart(self.machines)
+        for machine in self.machines:
+            left_ms = self.connect(machine.number).call("PTTL", f"before {machine}")
+            demand(0 < left_ms <= 60_000, "lasting", f"a new key has a PTTL of {left_ms} after a restart")
+        self.write_everywhere("after")
+
+    def write_everywhere(self, name):
+        for machine in self.machines:
+            node = machine.node
+            demand((node.clock.last >> 16) <= node.clock.now_ms + node.clock.drift_ms_max, "lasting",
+                   f"{machine} has made timestamps in the future")
+            self.connect(machine.number).call("SET", f"{name} {machine}", 1, "PX", 60_000)
+            self.connect(machine.number, 1).call("SET", "shared", 1)
+
+    # -- the layouts ---------------------------------------------------------------------------
+
+    def live_ahead(self):
+        stepped = self.most()
+        self.step(stepped[:self.majority], self.jump_ms)
+        earliest_ms = self.loop.now_ms + STEADY_MS
+        self.step(stepped[self.majority:], self.jump_ms)
+        self.restart_some()
+        # A node that has restarted before it heard of the others' steps counts its minute from then.
+        latest_ms = NOTICE_MS + (self.loop.now_ms + STEADY_MS if self.has_other_faults else earliest_ms)
+        self.checker.expect_jump(self.jump_ms, earliest_ms, latest_ms)
+        self.wait_ms(latest_ms - self.loop.now_ms + 1000)
+
+    def live_undone(self):
+        stepped, began_ms = self.most(), self.loop.now_ms
+        self.step(stepped, self.jump_ms)
+        self.restart_some()
+        self.wait_ms(max(0, began_ms + self.random.uniform(0, 44_000) - self.loop.now_ms))
+        self.step(stepped, -self.jump_ms)
+        self.wait_ms(NOTICE_MS)
+
+    def live_minority(self):
+        stepped = self.present[:(self.options.nodes - 1) // 2]
+        self.step(stepped, self.random.choice((1, 1, -1)) * self.jump_ms)
+        if self.options.restarts != "none" and len(self.present) > self.majority:
+            self.restart(stepped[:1])
+        self.wait_ms(STEADY_MS + NOTICE_MS)
+
+    def live_back(self):
+        stepped = self.most()
+        self.step(stepped, -self.jump_ms)
+        if self.options.restarts != "none" and self.options.nodes > 1:
+            self.restart(stepped[:1])
+        self.wait_ms(STEADY_MS + NOTICE_MS)
+        self.step(stepped, self.jump_ms)
+
+    def live_suspend(self):
+        self.skip(self.machines)
+        self.checker.expect_jump(self.jump_ms, self.loop.now_ms, self.loop.now_ms)
+        for machine in self.present:
+            self.ask_at_once(machine, "time")
+        self.wait_ms(NOTICE_MS)
+
+    def live_sleeper(self):
+        """Hours pass for all, but only the sleeper misses the writes of the last seconds."""
+        self.has_other_faults = True
+        sleeper = self.machines[self.replicas_of("counter", 1)[0]]
+        sleep_ms = self.random.randrange(8000, 12_000)
+        sleeper.pause(sleep_ms)
+        self.cut_off(sleeper, +1)
+        self.wait_ms(1000)
+        self.skip(self.machines)
+        self.checker.expect_jump(self.jump_ms, self.loop.now_ms, self.loop.now_ms)
+        self.wait_ms(sleep_ms - 1001)
+        sleeper.asleep_ms += sleep_ms - 1
+        self.ask_at_once(sleeper, "read", "time", "increment")
+        self.wait_ms(self.random.choice((1, 3000)))
+        self.cut_off(sleeper, -1)
+        self.wait_ms(2 * NOTICE_MS)
+
+    def live_false_suspend(self):
+        wrong = self.present[:self.options.nodes // 2]
+        self.skip(wrong)
+        for machine in wrong:
+            self.ask_at_once(machine, "time", "increment")
+        self.wait_ms(2 * NOTICE_MS)
+        self.step(wrong, -self.jump_ms)
+
+    # -- their steps ---------------------------------------------------------------------------
+
+    def most(self):
+        return self.present[:self.random.choice((self.majority, len(self.present), len(self.present)))]
+
+    def step(self, machines, by_ms):
+        for machine in machines:
+            self.wait_ms(self.random.uniform(0, APART_MS_MAX))
+            machine.offset_ms += by_ms
+
+    def skip(self, machines):
+        for machine in machines:
+            machine.offset_ms += self.jump_ms
+            self.skipped_ms[machine.number] += self.jump_ms
+
+    def cut_off(self, machine, change, is_mute=True):
+        pairs = [(other.number, machine.number) for other in self.machines if other is not machine]
+        self.network.block(pairs + [pair[::-1] for pair in pairs if is_mute], change)
+
+    def ask_at_once(self, machine, *kinds):
+        for kind in kinds:
+            self.checker.ask(Connection(self, machine), kind, lambda: None)
+
+    def restart_some(self):
+        if self.options.restarts != "none":
+            self.wait_ms(self.random.uniform(1500, 10_000))
+            one = self.random.choice(self.present)
+            self.restart(self.present if self.options.restarts == "all" else [one])
+
+    def restart(self, machines):
+        self.has_other_faults = True
+        for machine in machines:
+            machine.crash(False)
+        self.start(machines)
+
+    def start(self, machines):
+        for machine in self.random.sample(machines, len(machines)):
+            machine.start()
+            self.wait_ms(self.random.uniform(0, 300))
+        self.wait_ms(START_MS)

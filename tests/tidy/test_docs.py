@@ -11,6 +11,7 @@ PAGES = [*ROOT.glob("*.md"), ROOT / "benchmarks/README.md", ROOT / "tests/sim/RE
 FILE = re.compile(r"(?<![\w/.*{}-])(?:[\w-]+/)*[\w-]+\.(?:pyx|pxd|pyi|py|md)\b")
 PATH = re.compile(r"(?<![\w/.\"-])(?:resp_kv|cluster|engine|conf|tests|benchmarks|docs)/"
                   r"[\w/.-]*\w(?![\w/.]*[*{])")
+SEED = re.compile(r"(?i)\bseeds?(?:\s+numbers?)?[\s=:#`]+\d+")
 
 
 def sources(*folders):
@@ -103,3 +104,16 @@ def test_every_decision_is_in_the_index_under_a_number_of_its_own():
     records = sorted(path.name for path in (ROOT / "docs/decisions").glob("[0-9]*.md"))
     assert sorted(re.findall(r"\]\((\d.*?)\)", (ROOT / "docs/decisions/README.md").read_text())) == records
     assert len({name[:4] for name in records}) == len(records)
+
+
+def test_decisions_name_no_seeds():
+    """A seed means another history after the next change to the simulator."""
+    assert [f"{page.name} names {seed}" for page in sorted((ROOT / "docs/decisions").glob("*.md"))
+            for seed in SEED.findall(page.read_text())] == []
+
+
+def test_a_seed_is_noticed():
+    named = ["(seeds 24672 and 24895)", "Seed\n17 shows it", "seed `5`", "--seed=3", "make sim SEED=11",
+             "the seed number 4", "seed: 9", "seed #12"]
+    assert [text for text in named if not SEED.search(text)] == []
+    assert not SEED.search("Add 3 members to `cluster-seeds`. Each seed has 2 centres.")

@@ -500,7 +500,7 @@ copies("sloppy-whole-databases", YesNo(), "no",
        "than copies, both sides of a network split then serve, and such a database is no longer one Redis.",
        mutable=True, ours=True, needs=WHOLE_FALLBACKS)
 copies("lease-reads", YesNo(), "yes",
-       "Let the leader or coordinator of a key answer its reads alone: docs/internals/leaders.md.",
+       "Let the leader or coordinator of a key answer its reads alone: docs/internals/replication.md.",
        mutable=True, ours=True, needs=CLUSTER)
 copies("leader-affinity-rate", Integer(0, INT_MAX), "1000",
        "Commands a second that need other nodes, from which on a node that gets nine tenths of all commands "

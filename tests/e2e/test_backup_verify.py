@@ -9,6 +9,7 @@ from typer.testing import CliRunner
 
 from resp_kv.cli.app import app
 from resp_kv.cli.backups.points import written
+from tests.e2e import forking
 from tests.e2e.cleanup import wait_for_cleanup
 from tests.e2e.server import Node
 from tests.e2e.test_backup import pass_time, run
@@ -84,5 +85,6 @@ def test_wrong_requests_are_refused(backups, tmp_path):
     for words, said in (((tmp_path / "empty", "--verify"), "there is no backup"),
                         ((backups, "--verify", "--name", "1Z"), "there is no backup 1Z")):
         assert said in run("backup", *words, code=1)
-    assert "without --list" in run("backup", backups, "--verify", "--keep", 1, code=64)
-    assert "need --verify" in run("backup", backups, "--scratch", tmp_path, code=64)
+    for words, said in (("--verify", "--keep", 1), "without --list"), (("--scratch", "."), "need --verify"):
+        done = forking.run("backup", backups, *words)
+        assert done.returncode == 64 and said in done.stderr

@@ -687,10 +687,11 @@ cdef class View:
     cpdef annotate(self, key, uint64_t hlc, uint64_t actor, uint64_t deadline_ms):
         """Give the version with this dot another deadline, whoever gave it the one that it has.
 
-        One of this command's own is no other's to replace: it is written with that deadline."""
+        One of this command's own is no other's to replace: it is written with that deadline. `states`
+        alone cannot tell, since a long string is not kept there (`hold`)."""
         cdef State state = self.state(key), read = self.states.get(key)
         cdef Sibling own = winner(state)
-        if (read is not None and read.covers(hlc, actor)) or own.annotation or (
+        if key not in self.written or (read is not None and read.covers(hlc, actor)) or own.annotation or (
                 actor & 1 and len(state.siblings) > 1):
             observe_annotations(self.clock, state)
             self.written[key] = annotated(state, hlc, actor, deadline_ms, self.clock.stamp())

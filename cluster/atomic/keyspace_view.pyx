@@ -216,6 +216,8 @@ cdef class KeyspaceView(Database):
         sibling = winner(state)
         if sibling is None:
             return None
+        if self.view.used is not None:
+            self.view.used.note_dot_shown(self.stored(key))
         expired = has_passed(sibling.expiry, self.view.clock.now_ms)
         due = may_have_summary(state.head) and is_field_due(state.head, self.view.clock.now_ms)
         return (sibling.hlc, sibling.actor, due + sibling.annotation, expired)

@@ -264,7 +264,7 @@ cdef class LargeCollections:
                 0 < len(value) < len(changes) // 2 and value.tag != b"h") and is_rest_short(draft.copy):
             return self.write_rest(stored, draft, changes)
         if draft is not None and draft.state is state and value is draft.copy.value and len(value):
-            draft.copy.keep()              # the dot of its last write will do
+            draft.copy.keep()              # the dot of its last write will do, since nobody has seen it
             draft.note(changes, added)
             return
         cdef Head before = state.head
@@ -292,6 +292,12 @@ cdef class LargeCollections:
             self.begin_new(stored, head)
         self.write_head(stored, head)
         draft.state = self.view.written[stored]
+
+    def note_dot_shown(self, bytes stored):
+        """Give the next write of a collection a new dot, although the run has written it already."""
+        cdef Draft draft = self.drafts.get(stored)
+        if draft is not None:
+            draft.state = None
 
     def write_rest(self, bytes stored, Draft draft, dict changes):
         """A command has removed most items. Cover all, and write those anew that are left."""

@@ -54,3 +54,4 @@ TRANSACTIONS_ACROSS_SLOTS = 4
 ONE_LOG_ACROSS_CENTRES = 4     # also the ranks of leaders that go with it
 
 # What waits for version 5 (release 0.6.0).
+EVENTS_OF_MOVE = 5

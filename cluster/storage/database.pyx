@@ -167,7 +167,8 @@ cdef class Database:
         raise NotImplementedError
 
     def dot(self, key):
-        """Names the state of a key: changes with each write, delete, annotation, expiry and flush."""
+        """Names the state of a key: changes with each write, delete, annotation, expiry and flush. A string
+        that the running job has written keeps it for a new deadline, since only one version is stored."""
         raise NotImplementedError
 
     def need(self, keys):

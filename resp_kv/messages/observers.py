@@ -15,10 +15,12 @@ from cluster.errors import StoreError
 from cluster.placement.keys import named_in
 from resp_kv.errors import CommandError
 from resp_kv.messages.bundles import JobMessages
+from resp_kv.messages.changes import EACH_MENTION, Look, changes_of, events_of, forecast_events
 from resp_kv.messages.channels import EVENTS_KIND, Channels
 from resp_kv.messages.departures import Departures, reads_weakly
-from resp_kv.messages.events import Events, events_of
+from resp_kv.messages.events import Events
 from resp_kv.messages.key_events import KeyEvents
+from resp_kv.messages.misses import has_looked_up, missed_keys
 from resp_kv.messages.monitors import SCRIPTS, Monitors, is_shown
 from resp_kv.messages.reports import CHANGED, FLUSHED, READ, REWRITTEN, SELECTED, SHOWN, Reports
 from resp_kv.messages.tracking import Tracking
@@ -28,8 +30,6 @@ SWEEPING = frozenset(("flushall", "flushdb"))
 MONITORED = b"monitored"                  # the key of an EVENTS_KIND frame of a node with monitors
 WRITES, EVERYTHING = 1, 2                 # as node/traffic.pxd has them
 MAKE_CONSUMERS = frozenset(("xreadgroup", "xclaim", "xautoclaim"))
-LAST_FIRST = frozenset(("lmove", "blmove", "rpoplpush", "brpoplpush"))      # Redis tells of the push first
-EACH_MENTION = LAST_FIRST | {"json.mset", "mset", "msetex", "msetnx"}      # write a key for each mention
 DATABASE_AT = 3                           # in a stored key
 EXPIRED_AT_ONCE, EXPIRED_BEFORE_COMMAND = 200, 20    # timers
 
@@ -165,11 +165,13 @@ class Observers:
         is_told = row.is_write and self.tells_changes(client)
         if is_told and not self.events.wanted and always_changes(row, args):
             return self.run_overwrite(client, row, args)
-        is_wanted = (self.events.wanted or is_told) and row.name not in SCRIPTS
+        is_wanted = row.is_write and (self.events.wanted or is_told) and row.name not in SCRIPTS
         places = places_of(client, row, args) if is_wanted else ()
-        if row.is_write and row.name not in EACH_MENTION:
+        if row.name not in EACH_MENTION:
             places = list(dict.fromkeys(places))
+        missed = missed_keys(client, row, args) if "m" in self.events.chosen else ()
         before = [self.look(client, place) for place in places]
+        forecast = forecast_events(client, row, args) if places else None
         side_event = side_event_of(row, args) if "t" in self.events.chosen else None
         counts = self.count(side_event, client, places)
         if row.name in SCRIPTS:            # before what it calls; it runs once when its keys are at hand
@@ -180,12 +182,15 @@ class Observers:
         self.field_events = None
         try:
             value = row.handler(client, args)
-        except (CommandError, StoreError):
+        except (CommandError, StoreError) as error:
             self.note_ended(client, row, args)
+            if has_looked_up(row, error):
+                self.tell_misses(client, missed)
             raise
+        self.tell_misses(client, missed)
         if row.is_generator:
             return self.run_on(value, client, row, args, places, before)
-        self.tell(client, row, args, places, before)
+        self.tell(client, row, args, value, places, before, forecast)
         for place, old, new in zip(places, counts, self.count(side_event, client, places)):
             if new > old:
                 self.events.notify("t", side_event, *place)
@@ -198,7 +203,7 @@ class Observers:
         except (CommandError, StoreError):
             self.note_ended(client, row, args)
             raise
-        self.tell(client, row, args, (), ())
+        self.tell(client, row, args, value, (), ())
         for key in row.keys_of(args):
             self.note_change(client, client.db, key, True)
         return value
@@ -209,7 +214,7 @@ class Observers:
         except (CommandError, StoreError):
             self.note_ended(client, row, args)
             raise
-        self.tell(client, row, args, *looked)
+        self.tell(client, row, args, value, *looked)
         return value
 
     def report_of(self, client):
@@ -218,10 +223,9 @@ class Observers:
         return self.report if hasattr(client, "is_guest") else None
 
     def look(self, client, place):
-        """(deadline or -2 for no key, dot)."""
         db, key = place
         keyspace = client.node.keyspaces[db]
-        return keyspace.deadline(key), keyspace.dot(key)
+        return Look(keyspace.deadline(key), keyspace.dot(key))
 
     def count(self, side_event, client, places):
         """For each key a number that grows when the event happens; () for no event."""
@@ -250,26 +254,26 @@ class Observers:
         elif self.monitors.clients:
             self.monitors.show(client.db, client.source, args)
 
-    def tell(self, client, row, args, places, before):
+    def tell(self, client, row, args, reply, places, before, forecast=None):
         if self.expiry.has_work and not self.is_cluster:
             self.expire_keys(0)            # what the command has overwritten comes before its own events
         self.note_ended(client, row, args)
         if self.is_tracked and row.name in SWEEPING:
             self.note_flush(client, row)
-        if not places or row.group == "scripting":       # what a script runs has told of itself
+        if not places:
             return
         after = self.node.keyspaces[0].shared.on_the_spot(
             lambda: [self.look(client, place) for place in places])
-        told = list(enumerate(zip(places, before, after, strict=True)))
-        for number, (place, (was_due, old), (due, new)) in reversed(told) if row.name in LAST_FIRST else told:
-            if old != new and row.is_write:
-                if self.tells_changes(client):
-                    self.note_change(client, place[0], place[1], was_due != -2 or due != -2)
-                for letter, event in events_of(row, args, number, was_due != -2, due != -2, due > 0,
-                                               self.field_events if row.group == "hash" else None):
-                    self.events.notify(letter, event, *place)
-            elif due == -2 and not row.is_write:
-                self.events.notify("m", "keymiss", *place)
+        changes = changes_of(row, args, reply, places, before, after, forecast)
+        for change in changes if self.tells_changes(client) else ():
+            self.note_change(client, *change.place, change.is_visible)
+        named = self.field_events if row.group == "hash" else forecast
+        for name, place in events_of(row, args, changes, named) if self.events.wanted else ():
+            self.events.notify(*name, *place)
+
+    def tell_misses(self, client, keys):
+        for key in keys:
+            self.events.notify("m", "keymiss", client.db, key)
 
     def last_field_expired(self, client, key):
         """A hash was deleted that commands have not seen since then, so `tell` finds no change."""

@@ -136,13 +136,15 @@ cdef class ScatteredCommand:
         self.divide()
 
     cdef int divide(self) except -1:
-        """MGET asks once for a key that it names several times."""
+        """MGET asks once for a key that it names several times, unless each miss is an event."""
+        cdef bint asks_once = self.gets_values and not (
+            self.pipeline.traffic.observed and "m" in self.router.node.observers.events.chosen)
         cdef dict by_slot = {}
         cdef set asked = set()
         cdef Part part
         cdef bytes key
         for index, key in enumerate(self.stored):
-            if self.gets_values:
+            if asks_once:
                 if key in asked:
                     continue
                 asked.add(key)

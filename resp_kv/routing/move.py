@@ -9,11 +9,12 @@ The key is in both databases for a moment, and stays there if the node of its cl
 never in none. COPY to such a database is the first step alone. Expiry is no change (execute/watching.py).
 """
 
+from cluster.placement.cluster_version import EVENTS_OF_MOVE
 from cluster.quorum.failure import as_failure, partly_done
 from resp_kv.commands.table import row_of
 from resp_kv.resp.encoding import elements_of
 from resp_kv.routing.execute.job import Job
-from resp_kv.routing.execute.watching import Copied, dot_of, watch_copied
+from resp_kv.routing.execute.watching import Copied, Moved, dot_of, watch_copied
 from resp_kv.routing.legacy import has_only_expired
 
 TRIES_MAX = 10
@@ -42,6 +43,8 @@ class CrossDatabaseMove:
             self.then(reply, error)
             return
         dot, self.copy_dot = [dot_of(element.split()[1:]) for element in elements_of(reply)]
+        if isinstance(dot, Copied) and self.router.node.cluster_version >= EVENTS_OF_MOVE:
+            dot = Moved(*dot)
         self.router.run(deletion(self.job, self.key, dot), self.deleted)
 
     def deleted(self, reply, error):

@@ -19,6 +19,7 @@ from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.table import KEY, arg, family, row_of
 from resp_kv.commands.whole_values import whole_value
 from resp_kv.errors import CommandError, SyntaxFault
+from resp_kv.messages.misses import lookups_of
 from resp_kv.node.legacy import is_upgraded
 from resp_kv.resp.doubles import bound
 
@@ -194,6 +195,27 @@ def _sort(client, args, *, storing):
     made.push([value or b"" for value in found], False, client.keyspace.stamp)
     elements.replace(client, options.target, made)
     return len(found)
+
+
+@lookups_of("sort", "sort_ro")
+def lookups(client, args):
+    """Redis looks up a weight for every element, and the GET patterns for each one that LIMIT chooses."""
+    storing = args[0].lower() == b"sort"
+    options = SortOptions(client, args, storing=storing)
+    yield args[1]
+    if options.by is not None and not options.in_order_already:
+        unsorted = SortOptions(client, [*args[:2], b"BY", b"nosort"], storing=storing)
+        yield from keys_formed(client, [options.by], elements_of(client, args[1], unsorted))
+    if patterns := [text for text in options.get if b"*" in text]:
+        yield from keys_formed(client, patterns, elements_of(client, args[1], options))
+
+
+def keys_formed(client, texts, found):
+    ReplyBudget(client).charge(None, len(found) * len(texts))
+    patterns = list(map(Pattern, texts))
+    keys = [pattern.key(element) for element in found for pattern in patterns]
+    client.keyspace.need([key for key in keys if len(key) <= KEY_BYTES_MAX])
+    return keys
 
 
 PATTERN = arg("by-pattern", "pattern", "BY", key_spec=1, flags=["optional"])

@@ -13,6 +13,7 @@ from resp_kv.commands.streams.groups import text
 from resp_kv.commands.streams.name_limit import check_copies, has_long_name
 from resp_kv.commands.table import KEYS, arg
 from resp_kv.errors import CommandError
+from resp_kv.messages.misses import lookups_of
 from resp_kv.resp.values import NULL_ARRAY, MapOf, counter
 
 REPEATED_ENTRIES_MAX = 100_000
@@ -64,6 +65,21 @@ def opened(client, options):
     if len(streams) < len(wanted):
         check_repeats(client, options, streams, wanted)
     return streams, wanted
+
+
+@lookups_of("xread", "xreadgroup")
+def lookups(client, args):
+    """Redis looks up each stream when it checks its id, and again when it reads."""
+    options = ReadOptions(args, args[0].lower().decode())
+    client.keyspace.need(options.keys)
+    for key, word in zip(options.keys, options.ids, strict=True):
+        yield key
+        stream = client.keyspace.collection(key, Stream)
+        if options.group is not None and options.group not in stream.groups:
+            return
+        if word not in ((b"$", b"+") if options.group is None else (b">",)):
+            ids.parsed(word)
+    yield from options.keys
 
 
 def before_last_entry(stream):

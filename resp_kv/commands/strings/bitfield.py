@@ -13,6 +13,8 @@ from resp_kv.commands.limits import check_pair
 from resp_kv.commands.strings.bits import bit_offset
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
+from resp_kv.messages.changes import forecast_of
+from resp_kv.messages.misses import lookups_of
 
 field_command = partial(command, group="bitmap", arity=-2, keys=(1, 1, 1),
                         complexity="O(N+M), N the length of the entire value, M the number of operations")
@@ -159,6 +161,29 @@ def bitfield(client, args):
     if value != old:
         client.keyspace.put(key, bytes(value), 0 if record is None else record.deadline_ms)
     return replies
+
+
+@forecast_of("bitfield")
+def _events(client, args):
+    """Redis tells of an operation that changes bits, even if a later one changes them back, and of any that
+    succeeds while the value grows."""
+    writes = [operation for operation in _operations(client, args[2:]) if operation.name != b"GET"]
+    record = client.keyspace.get(args[1])
+    old = b"" if record is None else record.value
+    length = max([len(old), *((item.offset + item.bits + 7) >> 3 for item in writes)])
+    check_pair(client, args[1], length)
+    value = bytearray(old.ljust(length, b"\0"))
+    for operation in writes:
+        before = _read(operation, value)
+        if _run(operation, value) is not None and (length > len(old) or _read(operation, value) != before):
+            return ("setbit",)
+    return ()
+
+
+@lookups_of("bitfield")
+def _lookups(client, args):
+    is_read = all(operation.name == b"GET" for operation in _operations(client, args[2:]))
+    return args[1:2] if is_read else []
 
 
 @field_command(

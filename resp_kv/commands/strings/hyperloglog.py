@@ -8,6 +8,7 @@ from resp_kv.commands.strings.registers import SPARSE_BYTES_MAX, Registers, is_s
 from resp_kv.commands.strings.sketch_bodies import DAMAGED, NO_SKETCH
 from resp_kv.commands.table import KEY, KEYS, arg, family
 from resp_kv.errors import CommandError
+from resp_kv.messages.misses import lookups_of
 from resp_kv.resp.values import OK
 
 sketch_command = family("hyperloglog", "@hyperloglog", since="2.8.9")
@@ -35,6 +36,14 @@ def merged(client, keys):
         if sketch is not None:
             whole.merge(sketch)
     return whole
+
+
+@lookups_of("pfcount", "pfmerge")
+def lookups(client, args):
+    client.keyspace.need(args[1:])
+    for key in args[1:]:
+        yield key
+        sketch_in(client.keyspace.get(key))
 
 
 sketch_command("pfadd", arity=-2, flags="write denyoom fast",

@@ -71,7 +71,8 @@ cdef class Divided:
             else:
                 self.add(out, row, args, own[0] if own else b"", db)
                 self.forms.append(None)
-        if self.has_effects and "m" in job.home.node.observers.events.chosen:
+        if (self.has_effects or job.watched) and "m" in job.home.node.observers.events.chosen:
+            self.has_effects = True
             for piece in self.pieces:      # the event of a miss is an effect, which waits for the commit
                 (<Piece>piece).has_effects = True
 

@@ -32,6 +32,7 @@ from cluster.placement.keys import PREFIX_BYTES, stored_key, unit_of
 from resp_kv.commands.streams import ids
 from resp_kv.commands.table import COMMANDS
 from resp_kv.errors import CommandError
+from resp_kv.messages.misses import missed_keys
 from resp_kv.resp.encoding import elements_of
 from resp_kv.resp.values import BLOCKED, OK, Encoded
 from resp_kv.routing.blocking.arguments import (
@@ -149,6 +150,8 @@ class BlockedClient:
         self.end_attempt()
         if self.is_gone:
             return
+        if dry_run.missed and self.is_last_look(dry_run, error):
+            self.client.node.observers.tell_misses(self.client, dry_run.missed)
         if error is not None:
             self.failed(error, error.is_transient)
         elif dry_run.is_left and self.command.name in READING:
@@ -166,6 +169,13 @@ class BlockedClient:
             self.read_at_coordinators(self.blocked.waiting.memo(self.client))
         else:
             self.finish(self.denial() or dry_run.reply)
+
+    def is_last_look(self, dry_run: "DryRun", error: Any) -> bool:
+        """Return whether a peek stands for a run of the command: it begins the wait, or gives the reply."""
+        if error is not None:
+            return not error.is_transient
+        return self.is_new if dry_run.reply is BLOCKED else not (
+            self.command.is_write or self.has_keys_together)
 
     def read_at_coordinators(self, known_ids: Any) -> None:
         """Read the streams at their leaders. `$` is replaced by the id that it stands for."""
@@ -381,12 +391,16 @@ class DryRun(Job):
         self.touched: list[bytes] = []   # the stored keys that it would write
         self.is_left = False             # it was not run, because `touched` are large or held
         self.seen: Versions = {}
+        self.missed: list[bytes] = []    # the keys that get the event `keymiss`
 
     def run_for(self, context: Any, view: Any) -> Any:
         view.passes_marks = True
         self.touched = self.keys_for_coordinator(context.keyspace, view)
         self.is_left = bool(self.touched)
+        self.missed = []
         if not self.is_left:
+            if "m" in context.node.observers.events.chosen:
+                self.missed = missed_keys(context, self.row, self.args)
             context.waits_with = self.memo
             self.reply = self.row.handler(context, self.args)
             self.memo, self.touched = context.memo, list(view.written)

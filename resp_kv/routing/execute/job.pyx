@@ -21,7 +21,7 @@ from resp_kv.routing.access cimport OVERWRITES, READS_KEY, READS_KEYS, READS_VER
 from resp_kv.routing.blocking.at_leader.wakeups cimport begin_run
 from resp_kv.routing.execute.command_keys cimport has_pattern, locked_by, named_by
 
-from cluster.errors import DamagedStore, NeedsDisk, StoreError
+from cluster.errors import DamagedStore, NeedsDisk, StoreError, WrongType
 from cluster.quorum import levels
 from cluster.quorum.failure import Cause, Failure, refusal
 from resp_kv.commands.connections.transactions import selected
@@ -29,9 +29,10 @@ from resp_kv.commands.keys.scanning import PAGE_KEYS
 from resp_kv.commands.reply_limit import check_reply, run_within_limit
 from resp_kv.commands.scripts.drafts import CHANGING_FUNCTIONS, draft_functions
 from resp_kv.errors import CommandError, ScriptKilled
+from resp_kv.messages.events import misses_among
 from resp_kv.resp.sizes import is_short
 from resp_kv.resp.values import NO_REPLY, NULL_ARRAY, OK
-from resp_kv.routing.execute.watching import are_unchanged, dot_words, watch, watch_copied
+from resp_kv.routing.execute.watching import are_unchanged, dot_words, is_of_move, watch, watch_copied
 
 cdef int SERIAL = levels.SERIAL
 log = logging.getLogger(__name__)
@@ -237,11 +238,15 @@ cdef class Job:
         except NeedsDisk:
             is_repeated = True
             raise
-        except StoreError:
-            raise
+        except StoreError as error:
+            if not (self.messages and self.row is not None and isinstance(error, WrongType)):
+                raise
+            self.messages = misses_among(self.messages)    # they are sent only with a reply
+            view.begin()
+            return CommandError(error.text)
         except CommandError as error:
             if self.row is None or self.row.route != SCRIPT:        # Redis undoes no script
-                self.messages = []
+                self.messages = misses_among(self.messages) if self.messages and self.row is not None else []
                 view.begin()
             elif self.wakeups is not None:
                 self.wakeups.after_command()
@@ -265,6 +270,9 @@ cdef class Job:
 
     cpdef object run_for(self, CommandContext context, view):
         if self.queued is not None:
+            if context.traffic.observed and is_of_move(self.watched):
+                with context.real.observers.events.as_step_of_move():
+                    return self.run_transaction(context)
             return self.run_transaction(context)
         if self.row.route == WATCH:        # the node of its client notes the dots
             context.keyspace.need(self.args[1:])
@@ -397,6 +405,7 @@ cdef int database_after(Command row, args, int db, keyspaces) except -1:
 cdef object copy_for_move(CommandContext context, bytes key, bytes target):
     """Run the step of a MOVE that needs only the new key's lock (move.py). Return 0, or the dots of the
     version that was copied and of the copy."""
-    if not context.run(context.real.commands[b"copy"], [b"COPY", key, key, b"DB", target]):
-        return 0
+    with context.real.observers.events.as_step_of_move():
+        if not context.run(context.real.commands[b"copy"], [b"COPY", key, key, b"DB", target]):
+            return 0
     return [b" ".join(dot_words(watch_copied(context, db, key))) for db in (context.db, int(target))]

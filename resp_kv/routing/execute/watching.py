@@ -1,13 +1,14 @@
 """WATCH at the leader of its keys, and the check of the watched keys there (node/watches.py).
 
     seen := "nothing" | hlc actor annotation expired | "missing" since_hlc seen           (words)
-          | "copied" hlc actor annotation
+          | "copied" hlc actor annotation | "moved" hlc actor annotation
 
 A renewal is a WATCH that carries what was seen before, as a transaction does. If a key may have changed since
 then, it is answered like a transaction that does not run.
 
 MOVE and MIGRATE watch the key that they have *copied*. That watch outlasts the expiry of the key and of its
-fields, since the copy expires alike.
+fields, since the copy expires alike. The original of a MOVE is watched as *moved*, from cluster version 5 on,
+so that its deletion has the event of a MOVE.
 """
 
 from typing import Any, NamedTuple, cast
@@ -26,7 +27,7 @@ from resp_kv.node.watches import CHANGED, Dot, Missing, Place, is_unchanged, loo
 from resp_kv.resp.encoding import elements_of
 
 CLOCK_ERROR_MS = 500               # less than repair allows for, so the line stays below a new watch
-NOTHING, MISSING, COPIED = b"nothing", b"missing", b"copied"
+NOTHING, MISSING, COPIED, MOVED = b"nothing", b"missing", b"copied", b"moved"
 
 
 class Copied(NamedTuple):
@@ -35,6 +36,10 @@ class Copied(NamedTuple):
     hlc: int
     actor: int
     annotation: int
+
+
+class Moved(Copied):
+    """The same of the original of a MOVE."""
 
 
 Seen = Dot | Missing | Copied | None
@@ -68,6 +73,10 @@ def seen_below(coordinator: Any, stored: bytes) -> int:
 def are_unchanged(context: Any, watched: dict[Place, Any]) -> bool:
     """Return whether it is certain that no watched key has changed. Raises NeedsDisk."""
     return all(holds(context, place, seen) for place, seen in watched.items())
+
+
+def is_of_move(watched: dict[Place, Any]) -> bool:
+    return any(isinstance(seen, Moved) for seen in watched.values())
 
 
 def holds(context: Any, place: Place, seen: Seen) -> bool:
@@ -127,7 +136,7 @@ def seen_in(reply: bytes, db: int, keys: list[bytes]) -> dict[Place, Any]:
 
 def dot_words(seen: Seen) -> list[bytes]:
     if isinstance(seen, Copied):
-        return [COPIED, *(b"%d" % number for number in seen)]
+        return [MOVED if isinstance(seen, Moved) else COPIED, *(b"%d" % number for number in seen)]
     if isinstance(seen, Missing):
         return [MISSING, b"%d" % seen.since_hlc, *dot_words(seen.dot)]
     return [NOTHING] if seen is None else [b"%d" % number for number in seen]
@@ -135,9 +144,9 @@ def dot_words(seen: Seen) -> list[bytes]:
 
 def dot_of(words: list[bytes]) -> Seen:
     """The reverse of `dot_words`. Raises ValueError and IndexError."""
-    if words[0] == COPIED:
+    if words[0] in (COPIED, MOVED):
         hlc, actor, annotation = map(int, words[1:])
-        return Copied(hlc, actor, annotation)
+        return (Moved if words[0] == MOVED else Copied)(hlc, actor, annotation)
     if words[0] == MISSING:
         return Missing(plain_dot_of(words[2:]), int(words[1]))
     return plain_dot_of(words)

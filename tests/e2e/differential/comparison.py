@@ -9,12 +9,24 @@ from tests.e2e.differential.episodes import (
     GO_COLD,
     ROWS,
     SCRIPT_OF_MANY,
+    Blocking,
     commands_in,
     keys_of,
     name_of,
     unwrapped,
 )
-from tests.e2e.differential.exceptions import Exchange, reason_for
+from tests.e2e.differential.events import (
+    first_difference,
+    first_differing_event,
+    keys_born_expired,
+    sorts_by_pattern,
+)
+from tests.e2e.differential.exceptions import (
+    FURTHER_MISS,
+    Exchange,
+    keys_with_further_miss,
+    reason_for,
+)
 from tests.e2e.differential.other_commands import OWN_CONTEXT, Fetched, Soon
 from tests.e2e.differential.replies import essence, readers_of, wait_for_expiry, with_our_advice
 from tests.e2e.differential.report import Listing, how_to_repeat, report
@@ -28,13 +40,24 @@ FRAMING = {"multi", "exec", "discard", "select", "watch", "script", "function", 
 
 
 class Difference(NamedTuple):
-    """`steps` end with the one that holds the command `words`."""
+    """`steps` end with the one that holds the command `words`. If events differ, `words` is None."""
 
     server: str
     steps: list
     words: list
     expected: object
     found: object
+
+    @property
+    def subject(self):
+        """The name of the command whose replies differ, or of the first event that does."""
+        return self.words[0] if self.words else first_differing_event(self.expected, self.found).name
+
+    @property
+    def keys(self):
+        if self.words:
+            return keys_of(unwrapped(self.words))
+        return [first_differing_event(self.expected, self.found).key]
 
 
 class Diverged(Exception):
@@ -93,22 +116,71 @@ class Comparison:
             for server in self.servers:
                 server.go_cold()
             return None
-        step = [[self.fetched(word) for word in words] for words in step]
+        step = [type(words)(map(self.fetched, words)) for words in step]
         links = [server.link_for(step) for server in self.servers]
-        for server, link in zip(self.servers, links):
-            link.send([spoken(words, server, link) for words in step])
-        answers = [list(paired(step, [link.reply() for _ in step])) for link in links]
+        answers = self.answers_to(step, links)
         self.counts["commands"] += len(step)
-        for word in step[0]:
-            for link in links if type(word) is Soon else ():
-                wait_for_expiry(link, word.command)
+        ending = next((word for word in step[0] if type(word) is Soon), None)
+        for link in links if ending else ():
+            wait_for_expiry(link, ending.command)
+        commands = [unwrapped(words) for words, _ in answers[0]]
+        if born_expired := [key for words in commands for key in keys_born_expired(words)]:
+            self.reference.look_up(born_expired, DATABASES)
+        events = self.events(bool(ending or born_expired))
         expected = [self.seen(words, reply, self.reference, links[0]) for words, reply in answers[0]]
         for server, link, own in zip(self.servers[1:], links[1:], answers[1:]):
             for (words, reply), (_, right_reply), right in zip(own, answers[0], expected):
                 found = self.seen(words, reply, server, link)
                 if found != right and not self.is_known(unwrapped(words), right_reply, reply, server):
                     return server.name, words, right, found
+        for server, own, heard in zip(self.servers[1:], answers[1:], events[1:]):
+            if refusals_in(own) != refusals_in(answers[0]):        # a known difference has refused a read
+                continue
+            if sequences := self.differing_events(events[0], heard, server, commands):
+                return server.name, None, *sequences
         return None
+
+    def differing_events(self, expected, found, server, commands):
+        has_open_order = any(sorts_by_pattern(words) or keys_born_expired(words) for words in commands)
+        sequences = first_difference(expected, found, server, has_open_order)
+        if sequences and len(server.ports) > 1 and (keys := keys_with_further_miss(commands)):
+            self.counts[FURTHER_MISS] += 1
+            expected, found = ([event for event in events
+                                if event.database or event.name != b"keymiss" or event.key not in keys]
+                               for events in (expected, found))
+            return first_difference(expected, found, server, has_open_order)
+        return sequences
+
+    def answers_to(self, step, links):
+        """Send a step to all servers. Return (command, reply) of each of its commands, for each server."""
+        blocking = step[0] if type(step[0]) is Blocking else None
+        own = step[1:] if blocking else step
+        for server, link in zip(self.servers, links):
+            commands = [spoken(words, server, link) for words in own]
+            if server.listener is not None:
+                server.listener.heard()
+            if blocking:
+                server.block(blocking)
+            link.send(commands)
+        answers = [list(paired(own, [link.reply() for _ in own])) for link in links]
+        if blocking:
+            goes_on_waiting = self.reference.is_blocked()
+            for server, pairs in zip(self.servers, answers):
+                if goes_on_waiting:
+                    server.unblock()
+                pairs.append((blocking, server.second.reply()))
+        return answers
+
+    def events(self, has_expiry):
+        """Return the events of the last step, for each server. Those of an expiry come in their own time."""
+        listeners = [server.listener for server in self.servers if server.listener is not None]
+        if listeners and has_expiry:
+            expected = listeners[0].heard_after_expiry(0)
+            events = [expected, *[one.heard_after_expiry(len(expected)) for one in listeners[1:]]]
+        else:
+            events = [one.heard() for one in listeners]
+        self.counts["events"] += sum(map(len, events[:1]))
+        return events
 
     def fetched(self, word):
         if type(word) is not Fetched:
@@ -149,12 +221,12 @@ class Comparison:
     # -- shrinking ----------------------------------------------------------------------------
 
     def shrunk(self, episode, difference):
-        """Leave out steps, and then single commands, as long as the same command still differs."""
+        """Leave out steps, and then single commands, as long as the same command or event differs."""
         end = time.monotonic() + SHRINKING_S
 
         def recurrence(steps):
             again = self.run(episode, steps)
-            return again if again is not None and again.words[0] == difference.words[0] else None
+            return again if again is not None and again.subject == difference.subject else None
 
         def without_some(parts, steps_of):
             nonlocal difference
@@ -168,7 +240,7 @@ class Comparison:
                     else:
                         at += size
 
-        keys = set(keys_of(unwrapped(difference.words)))
+        keys = set(difference.keys)
         related = places_in(difference.steps, lambda words: not keys.isdisjoint(words))
         difference = recurrence(only(difference.steps, related)) or difference
         *earlier, last = difference.steps
@@ -177,6 +249,10 @@ class Comparison:
         without_some(places_in(steps, lambda words: name_of(words) not in FRAMING),
                      lambda rest: only(steps, rest))
         return difference
+
+
+def refusals_in(answers):
+    return [reply[:1] == b"-" for _, reply in answers]
 
 
 def places_in(steps, is_wanted):

@@ -64,10 +64,17 @@ class Setting(NamedTuple):
 SETTINGS = [Setting(*choices) for choices in itertools.product([True, False], repeat=4)]
 
 
+class Blocking(list):
+    """The first command of a step, which a second client sends. The others follow once that waits."""
+
+
 class Episode:
+    """If it `has_events`, keyspace notifications are on. Commands take another way through a server then."""
+
     def __init__(self, seed, number):
         self.seed, self.number = seed, number
         self.setting = SETTINGS[number % len(SETTINGS)]
+        self.has_events = number // len(SETTINGS) % 2 == 1
         self.made = made = AllCommands(f"{seed} {number}")
         self.protocol = made.pick([2, 3])
         self.topic = TOPICS[number % len(TOPICS)]
@@ -83,8 +90,8 @@ class Episode:
     def step(self):
         made = self.made
         way = made.random.choices(
-            [self.single, self.pipeline, self.transaction, self.script, self.filling, self.sequence],
-            [62, 12, 10, 11, 3, 2])[0]
+            [self.single, self.pipeline, self.transaction, self.script, self.filling, self.sequence,
+             self.served], [59, 12, 10, 11, 3, 2, 3])[0]
         while True:
             step = way()
             if self.setting.is_whole or fits_spread_database(step):
@@ -99,10 +106,14 @@ class Episode:
         return made.made_by(name, maker)
 
     def batch(self, count, refused=()):
-        """Return commands that may be sent together with others."""
-        words = (self.command() for _ in itertools.count())
-        return list(itertools.islice(
-            (one for one in words if not is_alone(one) and name_of(one) not in refused), count))
+        """Return commands that may be sent together with others. Some come twice, and then often succeed
+        without changing anything."""
+        batch = []
+        while len(batch) < count:
+            words = self.command()
+            if not is_alone(words) and name_of(words) not in refused:
+                batch += [words] * (1 + (self.made.chance(0.2) and not compares_deadlines(words)))
+        return batch[:count]
 
     # -- kinds of step ------------------------------------------------------------------------
 
@@ -117,7 +128,7 @@ class Episode:
 
     def transaction(self):
         made = self.made
-        inside = self.batch(made.pick([1, 2, 8] if made.has_one_slot else [1, 2]), NOT_NESTED)
+        inside = self.batch(made.pick([1, 2, 8] if made.has_one_slot else [1, 2, 4]), NOT_NESTED)
         end = [b"DISCARD"] if made.chance(0.05) else [b"EXEC"]
         before = []
         if made.chance(0.2) and (keys := keys_of(inside[0])):
@@ -146,6 +157,14 @@ class Episode:
         return [[b"FUNCTION", b"LOAD", b"REPLACE", LIBRARY], [*function, *call],
                 [b"FUNCTION", b"DELETE", b"differential"]]
 
+    def served(self):
+        """Return a command that waits, and a command, transaction or script that may end its wait."""
+        waiting, write = self.made.wait_and_write()
+        way, keys = self.made.random.random(), keys_of(write)
+        if way < 0.2:
+            return [Blocking(waiting), [b"MULTI"], write, *self.batch(1, NOT_NESTED), [b"EXEC"]]
+        return [Blocking(waiting), write if way < 0.8 else [b"EVAL", SCRIPT, b"1", *keys, *write]]
+
     def sequence(self):
         """Return commands that change the state of the connection, and change it back."""
         made = self.made
@@ -165,7 +184,7 @@ def name_of(words):
 
 def keys_of(words):
     row = row_of(words)
-    return row.keys_of(words) if row is not None and row.arity_fits(len(words)) else []
+    return row.keys_of(list(words)) if row is not None and row.arity_fits(len(words)) else []
 
 
 def unwrapped(words):
@@ -187,10 +206,19 @@ def is_alone(words):
     return name_of(words) in ALONE or OWN_CONTEXT in words or any(type(word) is Soon for word in words)
 
 
+def compares_deadlines(words):
+    return not {b"GT", b"LT"}.isdisjoint(map(bytes.upper, words))
+
+
 def fits_spread_database(step):
-    """Return whether whatever must be atomic is within one slot."""
-    if [b"MULTI"] in step:
+    """Return whether whatever must be atomic is within one slot, or is a transaction that may span slots."""
+    together = [keys_of(words) for words in step if ROWS[words[0].lower()].route != Route.SCATTER]
+    if [b"MULTI"] in step and not all(map(may_span_slots, step)):
         together = [[key for words in step for key in keys_of(words)]]
-    else:
-        together = [keys_of(words) for words in step if ROWS[words[0].lower()].route != Route.SCATTER]
     return all(len(set(map(slot_of, keys))) <= 1 for keys in together)
+
+
+def may_span_slots(words):
+    """Return whether a command may be part of a transaction across slots."""
+    route = ROWS[words[0].lower()].route
+    return route == Route.SCATTER or (route != Route.SORT and len(set(keys_of(words))) <= 1)

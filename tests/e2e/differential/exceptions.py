@@ -4,7 +4,8 @@ import re
 from collections.abc import Callable
 from typing import NamedTuple
 
-from tests.e2e.differential.episodes import name_of
+from cluster.placement.keys import slot_of
+from tests.e2e.differential.episodes import keys_of, name_of
 
 DOUBLE = re.compile(rb",?-?\d+(\.\d+)?(e[-+]\d+)?")
 EXACT_DIGITS = 15                  # that every double has
@@ -87,6 +88,9 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
         and b"string type" in it.expected,
 }
 
+FURTHER_MISS = ("In a spread database, an XREAD of several streams of one slot first asks their leader what "
+                "$ stands for. That is one more read of each stream, with its own keymiss.")
+
 # A container, such as `acl`, stands for all its subcommands that no episode has.
 NOT_GENERATED = {
     "It is about one server or connection, not about data. test_differential_server.py compares its form.":
@@ -121,3 +125,9 @@ NOT_GENERATED = {
 def reason_for(exchange):
     """Return why the two replies may differ, or None."""
     return next((reason for reason, applies in KNOWN_DIFFERENCES.items() if applies(exchange)), None)
+
+
+def keys_with_further_miss(commands):
+    """Return the keys that FURTHER_MISS is about."""
+    reads = [set(keys_of(words)) for words in commands if name_of(words) == "xread" and b"$" in words]
+    return {key for keys in reads if len(set(map(slot_of, keys))) < len(keys) for key in keys}

@@ -114,6 +114,30 @@ class AllCommands(CollectionCommands):
         self.may_spoil, words = False, self.make_xreadgroup()
         return [*words[:3], b"BLOCK", b"2", *words[3:]]
 
+    def wait_and_write(self):
+        """Return a command that waits without a time-out, and a write that may give it something."""
+        kind = self.pick([b"list", b"list", b"zset", b"stream"])
+        [other] = self.of(kind)
+        key = self.key() if self.chance(0.3) or kind == b"stream" else self.awaited_key(other)
+        if kind == b"stream":
+            group = [b"GROUP", self.groups[0], self.pick(self.consumers)]
+            waiting = self.pick([[b"XREAD", b"BLOCK", b"0", b"STREAMS", key, b"$"],
+                                 [b"XREADGROUP", *group, b"BLOCK", b"0", b"STREAMS", key, b">"]])
+            return waiting, [b"XADD", key, b"%d-*" % self.random.randrange(30), b"f", self.value()]
+        if kind == b"zset":
+            waiting = self.pick([[b"BZPOPMIN", key, b"0"], [b"BZPOPMAX", key, other, b"0"],
+                                 [b"BZMPOP", b"0", b"1", key, b"MAX", b"COUNT", b"2"]])
+            return waiting, [b"ZADD", key, *[word for one in self.members() for word in (b"1", one)]]
+        waiting = self.pick([[b"BLPOP", key, b"0"], [b"BRPOP", key, other, b"0"],
+                             [b"BLMPOP", b"0", b"1", key, b"RIGHT", b"COUNT", b"2"],
+                             [b"BLMOVE", key, self.pick([key, other]), b"LEFT", b"RIGHT", b"0"],
+                             [b"BRPOPLPUSH", key, other, b"0"]])
+        return waiting, [self.pick([b"LPUSH", b"RPUSH"]), key, *self.members(2)]
+
+    def awaited_key(self, other):
+        """Return a key that is most likely missing, in the slot of another if that has a hash tag."""
+        return b"awaited%d%s" % (self.random.randrange(1000), b"{t}" * other.endswith(b"{t}"))
+
     # -- connection and server ----------------------------------------------------------------
 
     def make_echo(self):

@@ -2,12 +2,14 @@
 
 import contextlib
 import os
+import select
 from zlib import crc32
 
 from tests.e2e.cluster import SMALL, Cluster
 from tests.e2e.differential.episodes import keys_of, name_of
+from tests.e2e.differential.events import CLASSES, Listener
 from tests.e2e.moving_in.sources import program
-from tests.e2e.server import Node
+from tests.e2e.server import Node, eventually
 from tests.e2e.two_servers import Link, redis_server
 
 REDIS = program("redis-8.8")
@@ -36,24 +38,50 @@ def running(folder):
 
 
 class Server:
-    """Redis. `links` are those of the current episode, one for each port."""
+    """Redis. `links` are those of the current episode, one for each port. `second` is another client, whose
+    commands may block. An episode with events has a `listener`."""
 
     name, is_ours = "Redis", False
 
     def __init__(self, ports):
         self.ports, self.links, self.setting = ports, [], None
+        self.second = self.second_id = self.listener = None
 
     def begin(self, episode):
         """Empty the server, and connect anew."""
         self.hang_up()
         self.links, self.setting = [Link(port) for port in self.ports], episode.setting
+        self.second = Link(self.ports[episode.number % len(self.ports)])
         assert self.links[0].ask(b"FLUSHALL") == OK
-        for link in self.links:
+        for link in (*self.links, self.second):
             link.ask_all([[b"HELLO", b"%d" % episode.protocol], [b"SELECT", b"%d" % self.setting.database]])
+            assert link.ask(b"CONFIG", b"SET", b"notify-keyspace-events", CLASSES * episode.has_events) == OK
+        if episode.has_events:
+            self.listener = Listener(self.ports, self.ports[episode.number // 3 % len(self.ports)])
 
     def hang_up(self):
-        for link in self.links:
+        for link in filter(None, (*self.links, self.second, self.listener)):
             link.close()
+        self.listener = None
+
+    def block(self, words):
+        """Send a command as the second client, and wait until it blocks or has its reply."""
+        self.second_id = b"%d" % self.second.value(b"CLIENT", b"ID")
+        self.second.send([words])
+        eventually(lambda: select.select([self.second.socket], [], [], 0)[0] or self.is_blocked())
+
+    def is_blocked(self):
+        return b" flags=b" in self.ask_beside_second(b"CLIENT", b"LIST", b"ID", self.second_id)
+
+    def unblock(self):
+        self.ask_beside_second(b"CLIENT", b"UNBLOCK", self.second_id)
+
+    def ask_beside_second(self, *words):
+        return self.links[self.ports.index(self.second.socket.getpeername()[1])].ask(*words)
+
+    def look_up(self, keys, databases):
+        with contextlib.closing(Link(self.ports[0])) as link:
+            link.ask_all([words for one in databases for words in ([b"SELECT", one], [b"EXISTS", *keys])])
 
     def link_for(self, step):
         return self.links[0]

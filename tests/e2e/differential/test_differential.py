@@ -1,9 +1,12 @@
 """The same random commands go to Redis 8.8, to one node and to three nodes, and get the same replies.
+In every other round of episodes they also have to cause the same keyspace notifications.
 
     string_commands, collection_commands, other_commands   a generator for each command
     byte_strings   keys, fields and values that begin like our encodings, with sizes next to our limits
     episodes       single commands, pipelines, transactions and scripts; the settings of the cluster
     replies        what counts in a reply
+    events         how notifications are heard, and which of them must keep their order
+    rare_events    commands whose events have rules of their own
     exceptions     known differences, and commands without a generator
     comparison     runs an episode, and shrinks one that fails
     report         the commands of a failure as text
@@ -11,17 +14,21 @@
 `make differential` runs other seeds, for as long as you like.
 """
 
+from types import SimpleNamespace
+
 import pytest
 
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.commands.table import row_of
 from tests.e2e.differential.comparison import Comparison
 from tests.e2e.differential.episodes import ROWS, SETTINGS, Episode, Setting
+from tests.e2e.differential.events import CLASSES, Event, first_difference
 from tests.e2e.differential.exceptions import NOT_GENERATED
 from tests.e2e.differential.other_commands import AllCommands
+from tests.e2e.differential.rare_events import commands_of, rare_steps
 from tests.e2e.differential.servers import NO_REDIS, REDIS, running
 
-SEED, EPISODES = 1, 4 * len(SETTINGS)
+SEED, EPISODES = 1, 5 * len(SETTINGS)
 
 
 @pytest.fixture(scope="module")
@@ -58,12 +65,13 @@ def test_the_reference_is_redis(servers):
 
 
 @pytest.mark.parametrize("setting", SETTINGS, ids=str)
-def test_replies_are_the_same(servers, episodes, setting):
-    cluster = servers[-1]
+def test_replies_and_events_are_the_same(servers, episodes, setting):
+    cluster, comparison = servers[-1], Comparison(servers)
     lease_reads, disk_reads = cluster.counter("lease_reads"), cluster.counter("cache_misses")
     for episode in episodes:
-        if episode.setting == setting and (report := Comparison(servers).check(episode)):
+        if episode.setting == setting and (report := comparison.check(episode)):
             pytest.fail(report, pytrace=False)
+    assert comparison.counts["events"] > 100
     assert cluster.counter("lease_reads") > lease_reads or not setting.has_leases
     assert cluster.counter("cache_misses") > disk_reads or not setting.is_cold
 
@@ -73,6 +81,15 @@ def test_the_name_of_a_client_is_the_same_at_whichever_node_a_step_runs(servers)
     episode.steps = [[[b"PEXPIRETIME", b"key"], [b"client", b"SETNAME", b"name"]], [[b"CLIENT", b"GETNAME"]]]
     assert Comparison(servers).check(episode) is None
     assert len({servers[-1].link_for(step) for step in episode.steps}) == 2
+
+
+@pytest.mark.parametrize("setting", [one for one in SETTINGS if not (one.at_leader or one.is_cold)], ids=str)
+def test_a_deadline_of_a_long_string_ends_a_watch(servers, setting):
+    """A leader does not keep so long a value among what a job has read."""
+    episode = Episode(SEED, SETTINGS.index(setting))
+    episode.steps = [[[b"APPEND", b"a", bytes(2 << 20)]],
+                     commands_of("WATCH a; EXPIRE a 600; MULTI; STRLEN a; EXEC")]
+    assert Comparison(servers).check(episode) is None
 
 
 def test_a_difference_is_found_and_shrunk(servers):
@@ -91,3 +108,54 @@ def test_a_difference_is_found_and_shrunk(servers):
             client.config_set("max-reply-bytes", before)
     assert lines[0].startswith("three nodes and ") and lines[0].endswith("SEED=1 EPISODE=1")
     assert [line.split()[0] for line in lines[1:5]] == ["RPUSH", "LRANGE", "$1", "The"]
+
+
+# -- keyspace notifications ---------------------------------------------------------------------------
+
+def episode_with_events(steps, is_whole=False):
+    episode = Episode(SEED, len(SETTINGS) + SETTINGS.index(Setting(False, is_whole, True, False)))
+    episode.steps = steps
+    return episode
+
+
+@pytest.mark.parametrize("is_whole", [False, True], ids=["spread", "whole"])
+def test_rare_events_are_the_same(servers, is_whole):
+    steps, comparison = rare_steps(), Comparison(servers)
+    if report := comparison.check(episode_with_events(steps, is_whole)):
+        pytest.fail(report, pytrace=False)
+    assert comparison.counts["commands"] > sum(map(len, steps))        # no known difference has ended it
+
+
+def test_a_missing_event_is_found_and_shrunk(servers, monkeypatch):
+    """The cluster is told to leave out the class of `expire`."""
+    cluster, begin = servers[-1], servers[-1].begin
+
+    def begin_without_class(episode):
+        begin(episode)
+        for link in cluster.links:
+            link.ask(b"CONFIG", b"SET", b"notify-keyspace-events", CLASSES.replace(b"A", b"$l"))
+        cluster.listener.heard()           # behind the marks, all nodes know each other's classes
+
+    monkeypatch.setattr(cluster, "begin", begin_without_class)
+    steps = list(map(commands_of, ["RPUSH l x; SET b 1", "INCR a; GET c", "LLEN l; EXPIRE a 600; INCR b"]))
+    lines = Comparison(servers).check(episode_with_events(steps)).splitlines()
+    assert lines[0].startswith("three nodes and ")
+    assert [line.split() for line in lines[1:3]] == [["INCR", "a"], ["EXPIRE", "a", "600"]]
+    assert lines[3] == "The events of the last step"
+    assert lines[4].endswith(": keyspace@0 expire a, keyevent@0 expire a")
+    assert lines[5].endswith("three nodes: none")
+
+
+@pytest.mark.parametrize("nodes, database, keys_keep_order", [(1, 0, True), (3, 1, True), (3, 0, False)])
+def test_names_counts_channels_and_order_of_events_are_compared(nodes, database, keys_keep_order):
+    first, second, other = expected = [Event(database, key, name, b"keyspace")
+                                       for key, name in [(b"a", b"set"), (b"a", b"del"), (b"b", b"set")]]
+
+    def differs(*found):
+        return first_difference(expected, found, SimpleNamespace(ports=[0] * nodes), False) is not None
+
+    assert not differs(first, second, other)
+    assert differs(second, first, other) and differs(first, other) and differs(first, second, other, other)
+    assert differs(first, second, other._replace(name=b"del"))
+    assert differs(first, second, other._replace(channel=b"keyevent"))
+    assert differs(other, first, second) == keys_keep_order

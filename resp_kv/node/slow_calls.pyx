@@ -3,7 +3,8 @@
 An entry costs more than a command, and under overload or at a distance every command is slow. So commands
 that have waited are sampled, but only after so many of their *kind* as would fill the log: the same command,
 with the same main cause, and a time between the same powers of two. One that is clearly the slowest of its
-kind and second always gets its entry. A threshold below a millisecond leaves nothing out.
+kind and second always gets its entry, and so does a long command that the others of its kind have waited for.
+A threshold below a millisecond leaves nothing out.
 """
 
 cimport cython
@@ -14,7 +15,7 @@ from libc.stdint cimport uint32_t
 from resp_kv.node.blocking_reads cimport blocked_within_ns
 
 from resp_kv.node.causes import CAUSES, Wait
-from resp_kv.node.slowlog import TRACE_USEC
+from resp_kv.node.slowlog import LONG_USEC, TRACE_USEC
 
 cdef int SAMPLED_USEC_MIN = TRACE_USEC
 cdef enum:
@@ -66,7 +67,7 @@ cdef class SlowCalls:
             if len(self.allowances) == KINDS_MAX:
                 self.allowances.clear()
             allowance = self.allowances[kind] = Allowance()
-        if allowance.take(self.burst, usec, now_ms):
+        if allowance.take(self.burst, usec, now_ms) or (self.runs and has_long_run(self.runs)):
             return True
         self.left_out += 1
         return False
@@ -156,6 +157,15 @@ cdef class SlowCalls:
             if awaited_in(wait) in CAUSES:
                 found.append(Wait(CAUSES[awaited_in(wait)], address_in(self.node, wait), 1000 * ms_in(wait)))
         return tuple(found)
+
+
+cdef bint has_long_run(dict runs) except -1:
+    """Return whether a long command of the job that ends has no entry yet. It may be the next one."""
+    for own in runs.values():
+        for run in own:
+            if run[2] >= LONG_USEC:
+                return True
+    return False
 
 
 cdef str address_in(node, uint32_t wait):

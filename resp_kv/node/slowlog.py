@@ -3,20 +3,29 @@
 Arguments are shortened as they come in, so that the log stays small whatever clients send: at most
 32 arguments of at most 128 bytes each, and the last one says how much is missing. Passwords do not
 come in at all: SLOWLOG GET is for many eyes.
+
+One long command can make hundreds of others slow, and their entries would push out the one that explains
+them. So while the log shows commands that have waited, a long command stays when its turn to go has come.
+Such entries lie at the old end, so the order is still that of the ids, and they fill at most half of the log.
 """
 
 from collections import Counter, deque
 from itertools import islice
 from typing import NamedTuple
 
+from cluster.bus.waits import Awaited
 from resp_kv.config.redaction import redacted
-from resp_kv.node.causes import EXECUTION, UNKNOWN, Wait
+from resp_kv.node.causes import CAUSES, EXECUTION, UNKNOWN, Wait
 
 ARGUMENTS_MAX = 32
 ARGUMENT_BYTES_MAX = 128
 RECENT_ENTRIES = 128
 TRACE_USEC = 1000          # a lower threshold asks for every command, and for no EXEC beside its commands
 SHOWN_SHARE = 10           # a part is not shown beside one that is so many times longer
+LONG_USEC = 10_000         # of its own work, with which a command holds up others
+WAIT_DISCOUNT = 10         # a wait counts as work that is so many times shorter
+KEPT_MAX, KEPT_S = 64, 3600        # long commands that stay beyond their turn, and until which age
+DISK_READ = CAUSES[Awaited.FOR_DISK_READ]
 
 
 class SlowCall(NamedTuple):
@@ -30,6 +39,11 @@ class SlowCall(NamedTuple):
     level: int             # 0: it involves no replicas
     run_usec: int
     waits: tuple[Wait, ...]
+
+    @property
+    def own_usec(self) -> int:
+        """The time of its own work. While it reads from the disk, it may hold its keys or the event loop."""
+        return self.run_usec + sum(wait.usec for wait in self.waits if wait.cause is DISK_READ)
 
     def parts(self) -> list[Wait]:
         """Return where its time went, the longest part first."""
@@ -55,6 +69,8 @@ class SlowLog:
         self.config = config
         self.entries = deque()
         self.next_id = 0
+        self.kept = 0                      # so many of the oldest entries have stayed beyond their turn
+        self.last_waiter_id = -1           # of the newest entry that is mostly a wait
 
     def note(self, ts, usec, args, client, *, key=None, level=0, run_usec=None, waits=()):
         """`ts` in seconds; `client` None for work that no client asked for."""
@@ -68,12 +84,14 @@ class SlowLog:
                          key, level, int(usec) if run_usec is None else run_usec, waits)
         self.next_id += 1
         self.entries.appendleft(entry)
+        if entry.usec > 2 * entry.run_usec:
+            self.last_waiter_id = entry.id
         self.trim()
 
     def prolong(self, entry_id, usec, waits):
         """Add waits to an entry, unless it is gone. Return its time."""
         at = self.next_id - 1 - entry_id
-        if at < len(self.entries):
+        if at < len(self.entries) - self.kept:
             entry = self.entries[at]
             usec += entry.usec
             self.entries[at] = entry._replace(usec=usec, waits=added_up(entry.waits + waits))
@@ -92,10 +110,37 @@ class SlowLog:
     def trim(self):
         limit = self.config.get("slowlog-max-len")
         while len(self.entries) > limit:
-            self.entries.pop()
+            self.drop_one(min(limit // 2, KEPT_MAX))
+
+    def drop_one(self, kept_max):
+        """Remove the entry whose turn it is, or decide that it stays."""
+        entries, now_s = self.entries, self.entries[0].time_s
+        turn = len(entries) - 1 - self.kept
+        if self.kept and now_s > entries[-1].time_s + KEPT_S:
+            entries.pop()
+            self.kept -= 1
+        elif self.kept > kept_max or (self.kept and self.last_waiter_id < entries[turn].id):
+            del entries[min(range(turn + 1, len(entries)), key=lambda at: weight(entries[at], now_s))]
+            self.kept -= 1
+        elif entries[turn].id < self.last_waiter_id and self.may_be_cause(entries[turn]):
+            self.kept += 1
+        else:
+            del entries[turn]
+
+    def may_be_cause(self, entry):
+        """Return whether others may have waited for an entry. The work of many short steps at other nodes,
+        as in a large transaction, looks like a wait. So a very slow one counts if none like it is kept,
+        unless the log is a trace of all commands."""
+        if entry.own_usec >= LONG_USEC:
+            return True
+        if entry.usec < WAIT_DISCOUNT * LONG_USEC or self.config.get("slowlog-log-slower-than") < TRACE_USEC:
+            return False
+        return not any(kept.args[0] == entry.args[0] and 2 * kept.usec > entry.usec
+                       for kept in islice(reversed(self.entries), self.kept))
 
     def reset(self):
         self.entries.clear()
+        self.kept = 0
 
 
 class ShortWords(list):
@@ -105,6 +150,11 @@ class ShortWords(list):
         super().__init__(words)
         if count > ARGUMENTS_MAX:
             self[-1] = b"... (%d more arguments)" % (count - ARGUMENTS_MAX + 1)
+
+
+def weight(entry, now_s):
+    """Return a long command's claim to stay. It fades, so that old ones make room for a shorter new one."""
+    return max(entry.own_usec, entry.usec / WAIT_DISCOUNT) / (1 + max(0, now_s - entry.time_s))
 
 
 def added_up(waits):

@@ -6,6 +6,8 @@ import time
 from functools import partial
 from itertools import product
 
+import pytest
+
 from tests.e2e import forking
 from tests.e2e.bad_disk import BadDisk, OnBadDisks
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted
@@ -126,3 +128,28 @@ def test_each_write_of_the_log_before_a_reply_counts(tmp_path):
             client.config_set("slowlog-log-slower-than", usec)
             for words in (b"INCR", "n"), (b"BLPOP", "list", 0):
                 eventually(partial(has_both_writes, client, words))
+
+
+@pytest.mark.parametrize("others_run_scripts", [False, True])
+def test_a_long_script_outlasts_the_clients_that_it_holds_up(cluster, others_run_scripts):
+    node = cluster[0]
+    client = node.client(db=1, protocol=3)
+    eventually(lambda: accepted(lambda: client.incr("n")))
+    long, short = (client.script_load(f"for i = 1, {steps} do end return redis.call('incr', KEYS[1])")
+                   for steps in (100_000_000, 1))
+    socks = [node.socket() for _ in range(301)]
+    for sock in socks:
+        sock.sendall(encode("SELECT", 1))
+        read_reply_line(sock)
+    client.slowlog_reset()
+    client.client_pause(600_000, all=False)                # so that all of them wait, also at the leader
+    other = encode("EVALSHA", short, 1, "n") if others_run_scripts else encode("INCR", "n")
+    for number, sock in enumerate(socks):
+        sock.sendall(encode("EVALSHA", long, 1, "cause") if number == 150 else other)
+    eventually(lambda: client.info("clients")["blocked_clients"] == len(socks))
+    client.client_unpause()
+    assert all(read_reply_line(sock).startswith(b":") for sock in socks)
+    node.hang_up()
+    assert b"cause" in [entry[b"key"] for entry in entries_of(node.client(protocol=3), b"EVALSHA")]
+    report = forking.run("doctor", "--at", f"127.0.0.1:{node.port}").stdout
+    assert 'The slowest was EVALSHA "cause"' in report

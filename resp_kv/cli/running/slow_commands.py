@@ -11,7 +11,7 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape
 
 RECENT_S = 3600
-ENTRIES_MAX = 128                  # of each node
+ENTRIES_MAX = 10_000               # of each node
 LINES_MAX = 10
 
 Entry = dict[str, Any]
@@ -62,7 +62,9 @@ def by_cause(nodes: list[dict[str, Any]]) -> list[Entry]:
 
 
 def lines_about_slow_commands(nodes: list[dict[str, Any]]) -> Iterator[str]:
-    for entry in by_cause(nodes)[:LINES_MAX]:
+    for line, entry in enumerate(by_cause(nodes)):
+        if line >= LINES_MAX and entry.get("cause") != "execution":        # the others may have waited for it
+            continue
         count, cause = entry["count"], entry.get("waited-for")
         key = "" if entry.get("key") is None else f' "{entry["key"]}"'
         level = f" at {entry['level']}" if entry.get("level") else ""

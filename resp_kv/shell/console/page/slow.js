@@ -3,8 +3,8 @@
 import { askAll } from "./asking.js";
 import { at, duration, fill, write } from "./showing.js";
 
-const ENTRIES = "128";
-const ROWS_OF_CAUSE = 5, ROWS_MAX = 30, LETTERS_MAX = 120;
+const ENTRIES = "1024";
+const ROWS_OF_CAUSE = 5, ROWS_MAX = 30, LONGEST_ROWS = 3, LETTERS_MAX = 120;
 
 // An older release has only SLOWLOG GET, and tells no causes.
 function entriesOf({ node, answers: [explained, plain] }) {
@@ -13,14 +13,18 @@ function entriesOf({ node, answers: [explained, plain] }) {
   return entries.map((entry) => ({ ...entry, at: node }));
 }
 
-// A frequent cause, such as a distant replica, must not crowd out the others.
+// A frequent cause, such as a distant replica, must not crowd out the others. Nor must those that waited
+// crowd out the commands that ran longest.
 function chosen(entries) {
-  const counts = new Map();
-  return entries.sort((a, b) => b.time - a.time || b.usec - a.usec).filter((entry) => {
+  const counts = new Map(), newestFirst = (a, b) => b.time - a.time || b.usec - a.usec;
+  const longest = entries.filter(({ cause }) => cause === "execution").sort((a, b) => b.usec - a.usec)
+    .slice(0, LONGEST_ROWS);
+  const newest = entries.sort(newestFirst).filter((entry) => {
     const kind = `${entry.at} ${entry["waited-for"]} ${`${entry.usec}`.length}`;
     counts.set(kind, (counts.get(kind) ?? 0) + 1);
     return counts.get(kind) <= ROWS_OF_CAUSE;
-  }).slice(0, ROWS_MAX);
+  });
+  return [...new Set([...longest, ...newest])].slice(0, ROWS_MAX).sort(newestFirst);
 }
 
 function rowOf({ time, usec, command, key, level, parts, at: node, client }) {

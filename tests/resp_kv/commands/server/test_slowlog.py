@@ -88,3 +88,64 @@ def test_errors(rig):
     assert is_error(
         rig.run("SLOWLOG", "get", "1", "2"),
         "ERR unknown subcommand or wrong number of arguments for 'get'. Try SLOWLOG HELP.")
+
+
+def note_long(rig, name, usec=500_000):
+    rig.node.slowlog.note(rig.node.now_ms // 1000, usec, [name], None)
+
+
+def note_waiters(rig, count):
+    for _ in range(count):
+        rig.node.slowlog.note(rig.node.now_ms // 1000, 600_000, [b"waiter"], None, run_usec=20)
+
+
+def logged(rig):
+    """Return the names in the log, after checking what clients expect of any slow log."""
+    rig.run("CONFIG", "SET", "slowlog-log-slower-than", 10**9)
+    entries = rig.run("SLOWLOG", "GET", -1)
+    ids = [entry[0] for entry in entries]
+    assert ids == sorted(set(ids), reverse=True) and ids[0] == rig.node.slowlog.next_id - 1
+    assert len(ids) == rig.run("SLOWLOG", "LEN") <= rig.config.get("slowlog-max-len")
+    return [entry[3][0] for entry in entries]
+
+
+@pytest.mark.parametrize("length", [2, 3, 128, 200])
+def test_a_long_command_outlasts_those_that_waited(rig, length):
+    rig.run("CONFIG", "SET", "slowlog-max-len", length, "slowlog-log-slower-than", 10**9)
+    note_long(rig, b"cause")
+    for _ in range(100):
+        note_waiters(rig, 10)
+        note_long(rig, b"preempted", 15_000)
+    assert logged(rig)[-1] == b"cause"
+
+
+def test_a_cause_that_looks_like_a_waiter_stays_too(rig):
+    rig.node.slowlog.note(rig.node.now_ms // 1000, 500_000, [b"EXEC"], None, run_usec=20)
+    note_waiters(rig, 1000)
+    assert logged(rig) == [b"waiter"] * 127 + [b"EXEC"]
+
+
+def test_old_causes_make_room(rig):
+    for _ in range(200):
+        note_long(rig, b"old", 5_000_000)
+    note_waiters(rig, 300)
+    assert logged(rig) == [b"waiter"] * 64 + [b"old"] * 64
+    rig.advance(600_000)
+    note_long(rig, b"new", 50_000)
+    note_waiters(rig, 300)
+    assert b"new" in logged(rig)
+    rig.run("CONFIG", "SET", "slowlog-max-len", 4)
+    note_waiters(rig, 1)
+    assert logged(rig) == [b"waiter"] * 3 + [b"new"]
+    rig.advance(3_601_000)
+    note_waiters(rig, 2)
+    assert logged(rig) == [b"waiter"] * 4
+
+
+def test_without_waiters_the_oldest_entry_goes_first(rig):
+    note_long(rig, b"cause")
+    note_waiters(rig, 300)
+    names = [b"%d" % number for number in range(129)]
+    for name in names:
+        note_long(rig, name, 20_000)
+    assert logged(rig) == names[:0:-1]

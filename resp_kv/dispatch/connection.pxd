@@ -11,6 +11,7 @@ from resp_kv.resp.writer cimport ReplyBuffer
 
 cdef enum:
     GENERAL_PATH = 2       # beside DONE and MUST_WAIT: nothing is done, the command takes the general path
+    LONG_PAUSE_MS = 100    # of a command that may never end: WAIT (routing/durability/)
 
 
 cdef class ColdRead(Reply):
@@ -25,7 +26,9 @@ cdef class Connection(Session):
     cdef bint wrote                # a write command ran since the driver last looked
     cdef bint listed               # driver: already in the list of connections with output
     cdef bint greedy               # driver: its last input took more than one share
-    cdef bint ended                # the client sends no more; what it has sent is still run
+    cdef bint ended                # all that the client has sent is read; it is still run
+    cdef public uint64_t left_ms   # monotonic time at which the client left, or 0: see departure.pxd
+    cdef readonly bint is_reset    # no reply can reach the client any more
     cdef Atomicity atomicity
     cdef public object stream      # driver: its Stream; None without a socket
     cdef Meter meter               # None without metrics-port
@@ -48,6 +51,7 @@ cdef class Connection(Session):
     cdef bint reads_ahead(self) noexcept
     cdef bint owes_enough(self, ReplyBuffer written) noexcept
     cdef int give_way(self) except -1
+    cdef int rouse(self) except -1
     cdef int execute(self) except -1
     cdef int run_body(self, Command row) except -1
     cdef int fail_internally(self, Command row) except -1

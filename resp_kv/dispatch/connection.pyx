@@ -27,6 +27,8 @@ again from the start. That is safe because handlers read before they write (comm
     WAIT_OUTPUT     its own reading: too many replies are unsent     the socket, when half of them are sent
     WAIT_KEYS       something in one of its keys                     whoever writes there: node/waiting.py
     WAIT_LARGE      its turn among large commands or distant writes  the end of others: large_commands.py
+
+A connection outlives its client until its input has run: see departure.pxd.
 """
 
 import logging
@@ -39,6 +41,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes
 from resp_kv.commands.call cimport DONE, MUST_WAIT, SHORT_REPLY_BYTES, check_written
 from resp_kv.commands.hot_keys.counter cimport command_bytes
 from resp_kv.commands.row cimport EXEC, NO_KEYS, SCRIPT
+from resp_kv.dispatch.departure cimport holds_input, is_long_gone
 from resp_kv.dispatch.felt_time cimport (
     await_cause, begin_timed_wait, discount_attempts, end_command, end_timed_wait, first_key_of, forget_waits,
     note_cold_wait)
@@ -79,7 +82,6 @@ cdef tuple EXPECTED_ERRORS = (BadLevel, CommandError, NeedsDisk, Stalled, StoreE
 cdef enum:
     COLD_MAX = 1024                   # cold reads of one connection under way
     RETRIES_MAX = 8                   # then a command reads synchronously: a cache too small
-    LONG_PAUSE_MS = 100               # of a command that may never end: WAIT (routing/durability/)
     DIRECT_BYTES_MAX = 20 << 20       # a longer command always writes through the overlay, which can spill
     # Of a client that has not said its password: bytes of an unfinished command, and of unread replies.
     STRANGER_QUERY_BYTES_MAX = 32 * 1024
@@ -183,6 +185,9 @@ cdef class Connection(Session):
     cdef Py_ssize_t run(self, const char* text, Py_ssize_t count) except -1:
         """Run commands from `text`; returns how many bytes are done with."""
         cdef Py_ssize_t at = 0, foreseen = 0
+        if self.left_ms and holds_input(self, self.traffic.turn_ns // 1_000_000):
+            self.wait(WAIT_DISK if self.cold else WAIT_SHARE)
+            return 0
         if self.traffic.replicated and self.pipeline is not None:
             self.traffic.steady_ms = self.pipeline.coordinator.env.steady_ms()
         try:
@@ -222,6 +227,24 @@ cdef class Connection(Session):
             return PyBytes_FromStringAndSize(self.unread.open(count), count)
         finally:
             self.unread.use(0)
+
+    def skip_commands(self, bytes more, Py_ssize_t count_max):
+        """Add `more` to the input of a closed connection, and drop at most so many commands. Return how many
+        there were."""
+        cdef Py_ssize_t at = 0, count = 0
+        if more:
+            self.unread.add(PyBytes_AS_STRING(more), PyBytes_GET_SIZE(more))
+        cdef Py_ssize_t left = self.unread.left()
+        cdef const char* text = self.unread.open(left)
+        self.parser.restart()
+        try:
+            while at < left and count < count_max and self.parser.parse(text + at, left - at) != INCOMPLETE:
+                at += self.parser.used
+                count += self.parser.argc != 0
+        except ProtocolError:
+            pass                           # nothing behind it would have run
+        self.unread.use(at if count == count_max else left)
+        return count
 
     cdef bint reads_ahead(self) noexcept:
         """Whether its input is taken in though none of it is run now. (Of one that waits for keys, or for
@@ -661,6 +684,17 @@ cdef class Connection(Session):
             self.reply.encode(value)
         return self.settle(self.generator_row, before, self.current_reply_mode, args)
 
+    def is_long_gone(self, uint64_t now_ms):
+        """Return whether its client has left, too long before this monotonic time: see departure.pxd."""
+        return is_long_gone(self, now_ms)
+
+    def note_blocked(self):
+        """The first attempt of its blocking command has found nothing. A client that has left takes no
+        element from now on."""
+        if self.left_ms and self.queued:
+            self.closing = True
+            self.rouse()
+
     def mark_closed(self):
         """Note that its socket has ended. A paused command is dropped at once: it refers to the connection,
         may hold a snapshot of the engine, and the garbage collector seldom runs."""
@@ -735,11 +769,16 @@ cdef class Connection(Session):
         finally:
             self.node.current_client = others
             self.traffic.turn_ns, self.traffic.share_end_ns = turn_ns, share_end_ns
+        self.rouse()
+
+    cdef int rouse(self) except -1:
+        """Have the driver look at it when the batch ends."""
         self.roused = True
         self.note_activity()
         if not self.told:
             self.told = True
             self.traffic.told.append(self)
+        return 0
 
     cdef int end_waiting(self, Command row, list args) except -1:
         """Its time is over, CLIENT UNBLOCK has ended it, or a search has its reply: it is not run again."""

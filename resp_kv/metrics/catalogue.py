@@ -50,6 +50,7 @@ GROUPS = {
         gauge("clients_blocked", "Clients that wait for a key."),
         counter("connections", "Client connections accepted."),
         counter("connections_rejected", "Connections refused because of maxclients."),
+        counter("dropped_commands", "Commands that never ran because their client had disconnected."),
         gauge("tls_certificate_expiry_timestamp_seconds",
               "Unix time at which the first certificate in use from a file expires. Only with TLS.",
               "directive"),

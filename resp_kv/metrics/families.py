@@ -30,6 +30,7 @@ QUORUM_ERROR_CODES = ("NOQUORUM", "TIMEOUT")
 STATS = (
     ("total_connections_received", "connections"),
     ("rejected_connections", "connections_rejected"),
+    ("dropped_commands", "dropped_commands"),
     ("total_net_input_bytes", "received_bytes"),
     ("total_net_output_bytes", "sent_bytes"),
     ("keyspace_hits", "key_hits"),

@@ -65,7 +65,7 @@ class Stats:
                 ("shared", ("hits", "misses", "expired")))
     COUNTED_HERE = ("total_connections_received", "rejected_connections", "evicted_clients",
                     "unexpected_error_replies", "evicted_scripts", "client_query_buffer_limit_disconnections",
-                    "client_output_buffer_limit_disconnections", "expired_subkeys")
+                    "client_output_buffer_limit_disconnections", "expired_subkeys", "dropped_commands")
 
     def __init__(self, traffic, shared):
         self.traffic, self.shared = traffic, shared

@@ -149,6 +149,11 @@ class Waiting:
         self.waiters[client].answer = answer
         client.wake()
 
+    def is_first_attempt(self, client):
+        """Return whether other nodes have yet to say if the client's command has to wait."""
+        waiter = self.waiters.get(client)
+        return waiter is not None and waiter.blocked is not None and waiter.blocked.is_new
+
     def memo(self, client):
         return self.waiters[client].memo
 

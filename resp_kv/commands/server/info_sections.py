@@ -237,6 +237,7 @@ def stats(node):
         ("instantaneous_eventloop_duration_usec", counts.instantaneous_eventloop_duration_usec),
         *[(f"acl_access_denied_{reason.replace('command', 'cmd')}", count)
           for reason, count in node.users.refusals.counts.items()],
+        ("dropped_commands", counts.dropped_commands),
     ]
 
 

@@ -124,6 +124,7 @@ class BlockedClient:
     def wait(self, seen: Versions) -> None:
         """Wait for a notification: the keys had nothing at the versions in `seen`."""
         self.is_new = False
+        self.client.note_blocked()
         if self.blocked.release_if_over(self.client):
             return
         self.client.discount_attempts()

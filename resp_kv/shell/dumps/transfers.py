@@ -69,7 +69,7 @@ class Transfer:
         self.has_begun = False
 
     def check(self) -> None:
-        if self.client.closing or self.server.stopping.is_set():
+        if self.client.closing or self.client.is_reset or self.server.stopping.is_set():
             raise ClientGone("the connection has ended")
 
     def fail(self, error: Exception) -> None:

@@ -44,6 +44,12 @@ cdef class Driver(Links):
     cdef int resume_one(self, Connection connection) except -1
     cdef int go_on_or_park(self, Connection connection) except -1
     cdef int read_ended(self, Connection connection, ssize_t count) except -1
+    cdef uint64_t watched_ns                       # until when it is known which clients have left
+    cdef int note_departure(self, Connection connection, bint is_reset) except -1
+    cdef int note_hang_up(self, Connection connection, uint32_t events) except -1
+    cdef int look_for_departures(self) except -1
+    cdef bint end_if_due(self, Connection connection) except -1
+    cdef bytes read_rest(self, Connection connection)
     cdef int touch(self, Connection connection) except -1
     cdef int flush(self, Connection connection) except -1
     cdef int arm(self, Connection connection, uint32_t events) except -1

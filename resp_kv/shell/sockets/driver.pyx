@@ -26,6 +26,9 @@ exception: a client whose replies are not read (WAIT_OUTPUT) may be one that sen
 before it reads. Its commands wait, and are taken in up to client-query-buffer-limit. For the same
 reason the input of a connection that is closing is read and dropped until its last reply has left, and
 then until the client has it (closing.py).
+
+A read, a write or epoll may show that a client has left. All three lead to `note_departure`, and the socket
+is read on as before, until its input ends or the connection has to (dispatch/departure.pxd).
 """
 
 import logging
@@ -36,6 +39,7 @@ from cluster.versions.hlc cimport Clock
 from libc.errno cimport errno as c_errno
 from libc.stdlib cimport free, malloc
 from posix.unistd cimport close
+from resp_kv.dispatch.departure cimport is_long_gone, must_end
 from resp_kv.dispatch.felt_time cimport await_cause
 from resp_kv.dispatch.session cimport (
     MOVED_MARK, WAIT_DISK, WAIT_KEYS, WAIT_LARGE, WAIT_OUTPUT, WAIT_PAUSE, WAIT_REPLICAS, WAIT_ROOM,
@@ -48,7 +52,8 @@ from resp_kv.resp.parser cimport Parser
 from resp_kv.routing.pipeline.pipeline cimport Pipeline
 from resp_kv.shell.sockets.alarm cimport open_alarm, set_alarm
 from resp_kv.shell.sockets.epoll cimport (
-    EPOLL_CLOEXEC, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, epoll_create1, epoll_wait,
+    EPOLL_CLOEXEC, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLONESHOT, EPOLLOUT, EPOLLRDHUP, epoll_create1,
+    epoll_wait,
 )
 from resp_kv.shell.sockets.link cimport Link
 from resp_kv.shell.sockets.links cimport READ_BYTES
@@ -58,6 +63,7 @@ from resp_kv.shell.storage.store cimport EngineStore
 
 from resp_kv.shell.periodic import Sleepers
 from resp_kv.shell.sockets.closing import ClosingSockets
+from resp_kv.shell.sockets.dropped import count_dropped
 from resp_kv.shell.sockets.listeners import Listeners
 from resp_kv.shell.sockets.upkeep import Upkeep
 
@@ -68,6 +74,7 @@ log = logging.getLogger("resp_kv.driver")
 LINGER_MS = 5
 COMMITS_A_TURN = 4
 cdef uint64_t RESUMING_NS_MAX = 50_000_000         # then the other waiters go on by turns
+cdef uint64_t UNWATCHED_NS_MAX = 50_000_000        # then a batch asks which clients have left meanwhile
 cdef uint64_t TICK_NS = 10_000_000                 # for time-outs, hedges, leases and elections
 cdef uint64_t STAY_NS_MAX = 20_000_000             # the loop's transports send only when it has control
 cdef uint64_t UNREAD_USEC_MAX = 500                # turns in place share a reading of the CPU time
@@ -77,6 +84,9 @@ cdef uint64_t COUNTED_GAP_NS_MAX = 20_000_000
 
 cdef enum:
     CACHE_LINE_BYTES = 64
+    REST_BYTES_MAX = 32 << 20          # of a departed client's socket; more than a kernel usually holds
+    REST_READ_BYTES = 64 * 1024
+cdef char[REST_READ_BYTES] rest_buffer     # a command that is running may lie in the driver's own
 
 cdef extern from *:
     """
@@ -111,7 +121,7 @@ cdef class Driver(Links):
         self.connections = {}
         self.unsent = node.slow_calls.unsent = UnsentCommands(node.slow_calls)
         self.listeners = Listeners(self, node, loop)
-        self.upkeep = Upkeep(node, self.close)
+        self.upkeep = Upkeep(node, self.close, self.close_if_long_gone)
         self.closing_sockets = ClosingSockets(loop)
         self.use_sleepers(Sleepers(loop))
         self.brake = Brake(store, loop, self.resume_writers)
@@ -257,7 +267,7 @@ cdef class Driver(Links):
 
     cdef int begin(self) except -1:
         """Read the clocks for a batch."""
-        self.traffic.turn_ns = self.read_clocks()
+        self.traffic.turn_ns = self.watched_ns = self.read_clocks()
         self.traffic.share_ns = self.share_ns
         self.unsent.keeps_all = self.sync_always
         return 0
@@ -281,15 +291,15 @@ cdef class Driver(Links):
         connection.last_used_ms = self.traffic.turn_ns // 1000000      # it has sent something, or read
         if events & EPOLLOUT:
             self.touch(connection)
-        if not events & (EPOLLIN | EPOLLHUP | EPOLLERR):
+        if events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR):
+            self.note_hang_up(connection, events)
+        elif not events & EPOLLIN:
             return 0
-        if drops_input(connection) and not events & (EPOLLHUP | EPOLLERR):
+        if drops_input(connection):
             count = stream.receive(self.buffer, READ_BYTES)
             connection.ended = count != NOTHING_YET and count <= 0
             return self.arm(connection, stream.armed & EPOLLOUT) if connection.ended else 0
         if connection.closing or (connection.waiting and not connection.reads_ahead()):
-            if events & (EPOLLHUP | EPOLLERR):         # (what was read of it is run before it ends)
-                return 0 if connection.waiting == WAIT_SHARE else self.close(connection)
             return self.arm(connection, stream.armed & EPOLLOUT)
         count = stream.receive(self.buffer, READ_BYTES if connection.parser.trusted
                                else STRANGER_READ_BYTES)
@@ -325,17 +335,15 @@ cdef class Driver(Links):
         return 0
 
     cdef int read_ended(self, Connection connection, ssize_t count) except -1:
-        """The client closed, or only its sending side (count 0): then it gets what it is owed."""
-        if count < 0 or not (connection.out.unsent() or connection.replies.count):
-            return self.close(connection)
-        if connection.waiting == WAIT_KEYS:
-            return self.close(connection)
+        """All input is read: the client has closed its sending side (count 0), or reset the connection."""
         connection.ended = True
-        if connection.waiting:             # what it has sent is still to be run
-            return self.arm(connection, EPOLLOUT)
-        connection.closing = True
-        synced = (<Stream>connection.stream).hold <= self.engine.synced_position
-        return self.arm(connection, EPOLLOUT if synced else 0)
+        if not (connection.waiting or connection.out.unsent() or connection.replies.count):
+            return self.close(connection)
+        self.note_departure(connection, count < 0)
+        if not connection.waiting:
+            connection.closing = True
+        self.touch(connection)
+        return self.arm(connection, (<Stream>connection.stream).armed & EPOLLOUT)
 
     cdef int touch(self, Connection connection) except -1:
         """Note that a connection may have output, and where its output of this batch begins."""
@@ -363,6 +371,7 @@ cdef class Driver(Links):
             round += 1
             self.resume_woken()
             self.commit()
+        self.look_for_departures()
         if self.traffic.told:
             self.send_messages()
         if self.has_more():
@@ -470,6 +479,8 @@ cdef class Driver(Links):
         for connection in woken:
             if connection.closed:
                 continue
+            if connection.waiting:
+                self.look_for_departures()
             self.touch(connection)
             (<Running>self.node).current_client = connection
             before = connection.waiting
@@ -479,11 +490,8 @@ cdef class Driver(Links):
                 self.give_up(connection)
                 continue
             (<Running>self.node).current_client = None
-            if connection.waiting:
-                if before in (WAIT_REPLICAS, WAIT_LARGE):      # (else it stands in a list already)
-                    self.park(connection)
-            elif not connection.closing:
-                self.arm(connection, EPOLLIN)
+            if not connection.waiting or before in (WAIT_REPLICAS, WAIT_LARGE):
+                self.go_on_or_park(connection)         # (else it stands in a list already)
         return 0
 
     def go_on_woken(self):
@@ -504,14 +512,19 @@ cdef class Driver(Links):
         """Send what the socket takes; what its client waits for may go on then."""
         cdef Stream stream = connection.stream
         connection.note_activity()
-        self.traffic.writes += stream.out.unsent() != 0
-        cdef int left = stream.flush(&self.traffic.bytes_out)
+        cdef int left = BROKEN
+        if not connection.is_reset:
+            self.traffic.writes += stream.out.unsent() != 0
+            left = stream.flush(&self.traffic.bytes_out)
         if left == BROKEN:
-            return self.close(connection)
+            self.note_departure(connection, True)
+            stream.out.release()
         if left == SOME_LEFT:
             return self.wait_for_socket(connection)
+        if connection.closing and connection.replies.count == 0:
+            return self.close_after_replies(connection)
         if connection.closing:
-            return self.close_after_replies(connection) if connection.replies.count == 0 else 0
+            return self.arm(connection, EPOLLIN if drops_input(connection) else 0)
         if not connection.waiting:
             return self.arm(connection, EPOLLIN)
         self.arm(connection, EPOLLIN if connection.reads_ahead() else stream.armed & EPOLLIN)
@@ -541,12 +554,19 @@ cdef class Driver(Links):
         return 0
 
     cdef int arm(self, Connection connection, uint32_t events) except -1:
+        """epoll always reports a reset, so only EPOLLONESHOT silences a socket that is not read now."""
+        if connection.is_reset:
+            events = events & EPOLLIN or EPOLLONESHOT
+        elif not connection.left_ms:
+            events |= EPOLLRDHUP
         return 0 if (<Stream>connection.stream).arm(events) else self.close(connection)
 
     def close(self, Connection connection):
         """End a connection now; unsent replies are dropped."""
         if connection.closed:
             return 0
+        if connection.left_ms:
+            count_dropped(self.loop, connection, self.read_rest(connection))
         connection.mark_closed()
         self.connections.pop(connection.fd, None)
         self.node.leave(connection)
@@ -576,9 +596,73 @@ cdef class Driver(Links):
         if connection is not None:
             self.close(connection)
 
+    # -- clients that have left ---------------------------------------------------------------
+
+    cdef int note_departure(self, Connection connection, bint is_reset) except -1:
+        """The client sends no more, and after a reset it receives nothing either. The caller sees to it that
+        the connection is flushed."""
+        connection.is_reset |= is_reset
+        if not connection.left_ms:
+            connection.left_ms = self.watched_ns // 1_000_000
+            self.upkeep.departed[connection] = None
+        self.end_if_due(connection)
+        return 0
+
+    cdef int note_hang_up(self, Connection connection, uint32_t events) except -1:
+        """epoll has reported that a client has left."""
+        self.touch(connection)
+        return self.note_departure(connection, events & (EPOLLHUP | EPOLLERR))
+
+    cdef int look_for_departures(self) except -1:
+        """After a long command, ask which clients have left meanwhile. They count as gone since its start.
+        Input that has not been read yet is spared, since it may have come only now."""
+        cdef uint64_t now_ns = monotonic_ns()
+        cdef Connection connection
+        cdef int i, room
+        if now_ns < self.watched_ns + UNWATCHED_NS_MAX:
+            return 0
+        room = len(self.connections) + len(self.links) + EVENTS_MAX
+        cdef bytearray memory = bytearray(room * sizeof(epoll_event))
+        cdef epoll_event* events = <epoll_event*><char*>memory
+        for i in range(epoll_wait(self.epoll_fd, events, room, 0)):
+            if events[i].events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR):
+                connection = self.connections.get(events[i].data.fd)
+                if connection is not None and connection.waiting:
+                    self.note_hang_up(connection, events[i].events)
+        self.watched_ns = now_ns
+        return 0
+
+    cdef bint end_if_due(self, Connection connection) except -1:
+        """Return whether a departed client's connection runs nothing more. `flush` then closes it."""
+        if not connection.closing and not must_end(connection, monotonic_ns() // 1_000_000):
+            return False
+        connection.closing = True
+        if connection.queued:
+            self.node.waiting.remove(connection)
+        return True
+
+    def close_if_long_gone(self, Connection connection):
+        """Close a departed client's connection if its time is over and nothing else would wake it."""
+        cdef uint64_t now_ms = self.node.monotonic_ms
+        if is_long_gone(connection, now_ms) and must_end(connection, now_ms):
+            self.close(connection)
+
+    cdef bytes read_rest(self, Connection connection):
+        """Return what the kernel still holds of a departed client's input."""
+        cdef bytearray rest = bytearray()
+        cdef ssize_t count
+        while connection.parser.trusted and not connection.ended and len(rest) < REST_BYTES_MAX:
+            count = (<Stream>connection.stream).receive(rest_buffer, REST_READ_BYTES)
+            if count <= 0:
+                break
+            rest += rest_buffer[:count]
+        return bytes(rest)
+
     # -- waiting ------------------------------------------------------------------------------
 
     cdef int park(self, Connection connection) except -1:
+        if connection.left_ms and self.end_if_due(connection):
+            return 0
         if connection.waiting == WAIT_DISK:
             self.disk_waiters.append(connection)
         elif connection.waiting == WAIT_ROOM:
@@ -654,6 +738,7 @@ cdef class Driver(Links):
     cdef int resume_one(self, Connection connection) except -1:
         if connection.closed:
             return 0
+        self.look_for_departures()
         self.touch(connection)
         (<Running>self.node).current_client = connection
         try:
@@ -786,7 +871,7 @@ cdef inline void prefetch_object(const void* start, size_t size) noexcept:
 
 cdef inline bint drops_input(Connection connection) noexcept:
     """A client that cannot finish sending would never read why it is being closed."""
-    return connection.closing and connection.parser.trusted and not connection.ended
+    return connection.closing and connection.parser.trusted and not (connection.ended or connection.left_ms)
 
 
 cdef bint write_log(Driver driver) except -1:

@@ -6,6 +6,7 @@ read and written; who has something to send before it is done waits for the othe
 """
 
 from cpython.memoryview cimport PyMemoryView_FromMemory
+from resp_kv.shell.sockets.epoll cimport EPOLLIN, EPOLLRDHUP
 from resp_kv.shell.sockets.stream cimport ALL_SENT, BROKEN, LOST, NOTHING_YET, SOME_LEFT, WAITS
 
 from ssl import SSLWantReadError, SSLWantWriteError
@@ -50,7 +51,7 @@ cdef class TlsStream(Stream):
 
 cdef Stream accepted(int epoll_fd, sock, ReplyBuffer out, context):
     """That of a client, with TLS if there is a context. Raises OSError where it has gone already."""
-    cdef Stream stream = Stream(epoll_fd, sock, out)
+    cdef Stream stream = Stream(epoll_fd, sock, out, EPOLLIN | EPOLLRDHUP)
     return stream if context is None else secured(stream, context, True)
 
 

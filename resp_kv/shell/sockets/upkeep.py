@@ -1,7 +1,7 @@
 """What each tick does for the clients: it takes back their spare memory, and applies the limits of time.
 
-It looks only at those that were served since the last tick, those with unsent replies, and the one that has
-been idle longest. So an idle connection costs no CPU.
+It looks only at those that were served since the last tick, those with unsent replies, those whose client
+has left, and the one that has been idle longest. So an idle connection costs no CPU.
 """
 
 import logging
@@ -18,10 +18,11 @@ CLOSED_A_SECOND = 5000
 
 
 class Upkeep:
-    """`close(client)` ends a connection, and calls `forget`."""
+    """`close(client)` ends a connection, and calls `forget`. `close_if_long_gone(client)` may do so."""
 
-    def __init__(self, node: Any, close: Any) -> None:
-        self.node, self.close = node, close
+    def __init__(self, node: Any, close: Any, close_if_long_gone: Any) -> None:
+        self.node, self.close, self.close_if_long_gone = node, close, close_if_long_gone
+        self.departed: dict[Any, None] = {}                    # connections whose client has left
         self.unsent: dict[int, Any] = {}                       # clients that do not read all, by id
         self.rounds = Rounds(self.unsent)
         self.holders: OrderedDict[Any, None] = OrderedDict()   # those with buffers, the longest idle first
@@ -36,12 +37,15 @@ class Upkeep:
         if self.holders:
             self.spool_idle()
         self.close_idle(served, CLOSED_A_SECOND // ticks_a_second)
+        for client in list(self.departed):
+            self.close_if_long_gone(client)
         if self.unsent:
             self.close_slow_readers(self.rounds.next_clients(ticks_a_second))
 
     def forget(self, client: Any) -> None:
         self.unsent.pop(client.id, None)
         self.holders.pop(client, None)
+        self.departed.pop(client, None)
         if self.served_ms is not None:
             self.served_ms.pop(client, None)
 

@@ -97,7 +97,7 @@ class LeaderWait:
                 memo := origin.node.waiting.memo(self.client)):
             self.args = with_ids(self.args, list(map(ids.shown, memo)))
         hint = origin.hints.get(self.signature)
-        if hint is None:
+        if hint is None or self.client.left_ms:    # only an attempt shows whether the command blocks
             self.go_on()
             return
         hint.is_used, self.leader, self.sends, self.phase = True, hint.leader, 1, Phase.WAITING
@@ -166,6 +166,8 @@ class LeaderWait:
         if self.phase is Phase.NEW:
             self.phase = Phase.WAITING
             self.args = words_in(place[PLACE.size:]) if self.command.name == "xread" else self.args
+            if self.client is not None:
+                self.client.note_blocked()
         if self.client is not None and not 0 < self.due_ms <= origin.env.monotonic_ms:
             self.client.discount_attempts()
         origin.watch(self.leader)
@@ -275,6 +277,10 @@ class LeaderWait:
             hint.is_idle = is_idle
 
     # -- the end (see Waiter in node/waiting.py) ----------------------------------------------
+
+    @property
+    def is_new(self) -> bool:
+        return self.phase is Phase.NEW
 
     @property
     def is_popping(self) -> bool:

@@ -93,9 +93,10 @@ cdef class BulkReader(KeyReader):
     def compare(self, list keys):
         self.outstanding += 1
         self.comparisons += 1
+        comparison = Comparison(self.coordinator.requests, self.coordinator.leases, keys,
+                                self.view.meets_plain_writes())
         try:
-            Comparison(self.coordinator.requests, self.coordinator.leases, keys).begin(
-                self.level, self.timeout_ms, ComparisonSink(self))
+            comparison.begin(self.level, self.timeout_ms, ComparisonSink(self))
         except BadLevel:                   # a read reports that
             self.comparison_ended(None, keys)
 

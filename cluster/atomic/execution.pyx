@@ -498,6 +498,9 @@ cdef class Execution(Proposer):
                     and not self.task.ends_transaction())):
             self.end(TOO_MANY_RUNS)
             return
+        if self.runs and self.task.runs_script:
+            self.view.want_used()
+            wanted = self.view.unread
         if not self.lock_more((*self.view.states, *wanted)):
             return
         level = self.read_level
@@ -590,6 +593,8 @@ cdef class Execution(Proposer):
             self.end(error)
 
     def forget_read(self):
+        if self.task is not None and self.task.runs_script:
+            self.view.want_used()
         self.view.forget_read()
         self.reader = None
 

@@ -254,12 +254,9 @@ cdef class KeyspaceView(Database):
 
     cdef int remove(self, bytes stored) except -1:
         """A collection that the command has looked at loses just the items that it has seen. Beside a leader
-        that takes a blind version, since only such a one is stamped again if a command misses it. A run
-        that has only guessed the key is thrown away, so it takes the cheapest way."""
+        that takes a blind version, since only such a one is stamped again if a command misses it."""
         cdef View view = self.view
         cdef Row row
-        if view.wanted and stored in view.wanted and stored not in view.states and view.leader is not None:
-            return view.overwrite(stored, b"", True, 0, False)
         if not (view.has_read(stored) and view.find(stored, &row) == FOUND and is_head(&row)) or (
                 view.leader is None and is_beside_leader(view, stored)):
             return view.overwrite(stored, b"", True, 0, False)

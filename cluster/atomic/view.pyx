@@ -34,7 +34,7 @@ from cluster.bus.work cimport FILTERED, Work
 from cluster.commits.leader cimport VERSION_BYTES, Entry
 from cluster.commits.seen_window import EXTRA_MS
 from cluster.errors import NeedsDisk, StoreError
-from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, WHOLE, owner_of, unit_of
+from cluster.placement.keys cimport DATABASE_AT, PREFIX_BYTES, RECEIPTS, WHOLE, owner_of, unit_of
 from cluster.quorum.levels import ALL, BadLevel
 from cluster.storage.flush_records cimport flush_key, flushed_database
 from cluster.storage.missed_writes cimport horizon_in, missed_in, missed_range, with_write_kept
@@ -197,8 +197,9 @@ cdef class View:
         elif written is None and self.leader is not None and not (
                 key in self.states or self.has_flushed(key)):
             answer = self.find_own(key, row)
-            if answer == PENDING and self.guessing is not None and self.is_synchronous():
-                answer = guess_record(self, key, row)
+            if answer == PENDING and self.guessing is not None and self.is_synchronous() and (
+                    (answer := guess_record(self, key, row)) != PENDING):
+                return answer
             if answer == FOUND and is_held(row) and not self.passes_marks:
                 answer = PENDING
             if answer != PENDING:
@@ -291,6 +292,8 @@ cdef class View:
         cdef Plan plan = self.coordinator.roster.plan_of(key)
         if self.dropped is not None and self.dropped.get(key) is COMPARED:
             return 0 <= plan.mine < plan.readable
+        if lacks_many(self) and self.is_synchronous():
+            return is_only_replica(plan)
         if may_read_alone(plan, self.level) and self.coordinator.leases.covers(
                 plan, key, len(key), self.run_ms):
             return True
@@ -324,6 +327,11 @@ cdef class View:
         for key in keys:
             self.dropped[key] = COMPARED
             self.wanted.pop(key, None)
+
+    def meets_plain_writes(self):
+        """Return whether the locked keys of a logged command may also be written around its log."""
+        cdef bytes key = next(iter(self.locked))
+        return has_plain_writes(self.leader.plan, <uint8_t>key[DATABASE_AT])
 
     cdef bint is_synchronous(self) noexcept:
         """Return whether the run waits for the disk itself, as a script does on a single node."""
@@ -479,6 +487,19 @@ cdef class View:
                     read.seen.horizon if read.head is None else Dot(read.head.hlc, 0), own.seen.horizon):
                 self.clock.follow(own.seen.hlc_max)
                 self.states[key] = merge(read, own)
+
+    def want_used(self):
+        """The last run has to be repeated. If it has used many keys, it may have outlasted the lease under
+        which it read some of them. So ask for those, too, or one more run would be needed to name them."""
+        if self.leader is None or len(self.valued) + len(self.written) + len(self.wanted) < MANY_KEYS:
+            return
+        cdef dict dropped = self.dropped or {}
+        for key in self.valued:
+            if key not in dropped:
+                self.wanted.setdefault(key, True)
+        for key in self.written:
+            if key not in dropped and len(<bytes>key) > PREFIX_BYTES:
+                self.wanted.setdefault(key, FOR_STAMP)
 
     def forget_read(self):
         """All is to be read anew."""
@@ -829,8 +850,8 @@ cdef bint is_rewritten(View view, Version version, bint adds) except -1:
 
 
 cdef int guess_record(View view, bytes key, Row* row) except -1:
-    """Do for a script what `guess` does, without decoding the record. Return PENDING where that takes a
-    State."""
+    """Do for a script what `guess` does, without decoding the record. The key does not count as seen, so
+    deleting it decodes nothing either. Return PENDING where a State is needed."""
     cdef int answer
     if view.guessing.staged_hlc(key):
         return PENDING
@@ -839,7 +860,8 @@ cdef int guess_record(View view, bytes key, Row* row) except -1:
             view.guessing.store.load()
     except StoreError:
         return PENDING
-    if answer == FOUND and ((is_head(row) and is_spread(row)) or not view.clock.believes(newest_in(row))):
+    if answer == FOUND and (
+            is_held(row) or (is_head(row) and is_spread(row)) or not view.clock.believes(newest_in(row))):
         return PENDING
     view.wanted[key] = True
     return answer
@@ -964,8 +986,13 @@ cdef inline bint is_only_replica(Plan plan) noexcept:
 
 
 cdef inline bint has_shared_read(View view, bytes key) except -1:
-    """A run that lacks many keys anyway does not look for one, since a comparison costs less."""
-    return view.execution is not None and len(view.wanted) < MANY_KEYS and view.execution.has_shared_read(key)
+    return view.execution is not None and not lacks_many(view) and view.execution.has_shared_read(key)
+
+
+cdef inline bint lacks_many(View view) except -1:
+    """Return whether the run will be repeated after a comparison. It costs less then to guess and compare the
+    other keys, too, than to keep those that a lease or a shared read covers."""
+    return len(view.wanted) - len(view.states) >= MANY_KEYS
 
 
 cdef bint is_clock_past(View view, bytes key) except -1:

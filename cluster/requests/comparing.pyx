@@ -33,6 +33,7 @@ from libc.string cimport memcpy
 
 from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
+from cluster.timing import timers
 
 cdef enum:
     UNTOLD = 0                     # the digest of a record that has to be read
@@ -45,21 +46,26 @@ cdef enum:
 
 cdef class Comparison(Course):
     """Compares stored keys of one partition, and calls `sink.compared(equal keys, other keys)` once. The
-    first is None if too few replicas have answered. Raises levels.BadLevel."""
+    first is None if too few replicas have answered. With `has_intent`, they are told that the keys are about
+    to be written (leases/intents.pyx)."""
 
     cdef Requests requests
     cdef Leases leases
     cdef list keys
     cdef dict digests                      # position -> what that replica has answered
     cdef uint32_t beat                     # of the leases, when the question was sent
-    cdef Request request
+    cdef uint32_t spare                    # the positions that are asked if the first ones fail or take long
+    cdef bint has_intent
+    cdef Request request                   # None once it has ended
 
-    def __init__(self, Requests requests, Leases leases, list keys):
+    def __init__(self, Requests requests, Leases leases, list keys, bint has_intent):
         self.requests, self.leases, self.keys, self.digests = requests, leases, keys, {}
+        self.has_intent = has_intent and leases.wanted
 
     def begin(self, int level, uint32_t timeout_ms, Sink sink):
-        """Ask the replicas. The sender is about to write the keys (leases/intents.pyx)."""
-        cdef Plan plan = self.requests.roster.plan_of(<bytes>self.keys[0])
+        """Raises levels.BadLevel."""
+        cdef Roster roster = self.requests.roster
+        cdef Plan plan = roster.plan_of(<bytes>self.keys[0])
         cdef Need need = plan.need(level, False)
         if not 0 <= plan.mine < plan.readable:
             sink.compared(None, self.keys)
@@ -68,8 +74,19 @@ cdef class Comparison(Course):
         self.requests.add(self.request, self, plan, sink, level, timeout_ms)
         self.request.key, self.request.tally.need = self.keys[0], need
         self.request.tally.ask(1 << plan.mine)
-        self.ask(choose_replicas(self.requests.roster, plan, need))
+        cdef uint32_t living = roster.living(plan) & readable(plan) & need.wanted(1 << plan.mine)
+        cdef uint32_t chosen = choose_replicas(roster, plan, need, living)
+        self.spare = living & ~chosen
+        self.ask(chosen)
+        if self.spare:
+            self.requests.env.call_later(timers.COMPARISON.at(roster.distance_of(plan, chosen)),
+                                         self.ask_spare)
         DigestReader(self.requests.env, self.leases.replica, self.keys, self.take_own).read()
+
+    def ask_spare(self):
+        if self.request is not None and self.spare:
+            self.ask(self.spare)
+            self.spare = 0
 
     cdef int ask(self, uint32_t positions) except -1:
         cdef Request request = self.request
@@ -80,8 +97,8 @@ cdef class Comparison(Course):
         cdef int i
         zero(&header)
         header.request, header.sent_hlc, header.since = request.id, env.clock.last, plan.since
-        header.flags = INTENT if self.leases.wanted else 0
-        if self.leases.wanted and not has_local_log(plan, request.level):
+        header.flags = INTENT if self.has_intent else 0
+        if self.has_intent and not has_local_log(plan, request.level):
             header.timeout_ms = self.leases.held[plan.partition].length_ms
         frame = make_frame(READ, &header, request.key, len(request.key), body, len(body))
         for i in range(plan.count):
@@ -109,6 +126,8 @@ cdef class Comparison(Course):
     cdef int judge(self, Request request) except -1:
         if request.result != OPEN:
             return 0
+        if not request.tally.hopeful():
+            self.ask_spare()
         if request.tally.enough() and request.plan.mine in self.digests:
             self.end(*self.divide_keys())
         elif not request.tally.hopeful():
@@ -140,7 +159,7 @@ cdef class Comparison(Course):
 
     def end(self, list equal, list others):
         cdef Request request = self.request
-        sink, self.request = request.sink, None
+        sink, self.request, self.keys, self.digests = request.sink, None, None, None
         request.result, request.sink = SUCCESS, None
         self.requests.forget(request)
         sink.compared(equal, others)
@@ -230,15 +249,16 @@ cdef class DigestReader:
         return True
 
 
-cdef uint32_t choose_replicas(Roster roster, Plan plan, Need need) noexcept:
-    """Return the positions of the other replicas to ask. Those that are distant, behind or silent are left
-    out if the level can do without them."""
-    cdef uint32_t mine = 1 << plan.mine, silent
-    cdef uint32_t living = roster.living(plan) & readable(plan) & need.wanted(mine)
+cdef uint32_t choose_replicas(Roster roster, Plan plan, Need need, uint32_t living) noexcept:
+    """Return as many of the `living` positions as a level needs beside this node's own. Those that are
+    distant, behind or silent come last."""
+    cdef uint32_t chosen = 1 << plan.mine, silent, wanted, candidates
     cdef uint32_t sound = living & ~roster.asked_last(plan, &silent) & ~roster.demoted[plan.partition]
-    if need.met(mine | sound & plan.near):
-        return sound & plan.near
-    return sound if need.met(mine | sound) else living
+    cdef uint32_t[3] ranks = [sound & plan.near, sound, living]
+    for candidates in ranks:
+        while wanted := candidates & need.wanted(chosen):
+            chosen |= wanted & (~wanted + 1)
+    return chosen & living
 
 
 cdef uint64_t digest_of(const Row* row) noexcept:

@@ -69,6 +69,7 @@ PING_LOST = Timer(3000, 1)             # it is sent again
 # -- requests ---------------------------------------------------------------------------------
 
 HEDGE = Timer(10, 1)                   # before another replica is asked, at least
+COMPARISON = Timer(200, 1)             # for the digests of many keys, before more replicas are asked
 CENTRE_RELAY = Timer(100, 1)           # for a relayed frame or its relay, before the sender goes directly
 LEADER_HEARS = Timer(200, 1)           # for a leader to answer a plain write, before the replicas judge it
 SWEEP_ANSWER = Timer(50, 1)            # for the last members, before a flush waits out their leases

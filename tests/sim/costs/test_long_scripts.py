@@ -105,6 +105,47 @@ def test_a_dead_follower_or_a_cold_disk_changes_nothing(dcs, has_lost_follower, 
         assert (removed, runs) == (JOBS, 2) and reads <= 6
 
 
+@pytest.mark.parametrize("rank", [1, 2])
+def test_a_follower_may_freeze_before_it_compares(rank):
+    with queue_in(WHOLE, rank=0, lease_reads=False) as (cluster, client):
+        machines_of(cluster, WHOLE)[rank].pause(60_000)
+        removed, runs, reads = measure(cluster, client, DRAINING)
+        assert (removed, runs) == (JOBS, 2) and reads <= 6
+
+
+def test_a_lease_that_covers_some_keys_may_end_during_the_first_run():
+    with queue_in(WHOLE) as (cluster, _):
+        restart_all(cluster)
+        leader = machines_of(cluster, WHOLE)[0].node
+        client = cluster.connect(cluster.replicas_of("q", WHOLE)[0], WHOLE)
+        for _ in range(3):
+            client.call("EXISTS", *[f"{{q}}{number}" for number in range(1, JOBS + 1)])
+            cluster.wait_ms(150)
+        replies, leased = [], leader.coordinator.stats()["lease_reads"]
+        client.ask([DRAINING], replies.append)
+        cluster.wait_until(lambda: any(execution.runs for execution in leader.whole.locks.running))
+        [execution] = leader.whole.locks.running
+        assert leader.coordinator.stats()["lease_reads"] >= leased + JOBS // 2
+        leader.coordinator.leases.give_back()
+        cluster.wait_until(lambda: replies)
+        assert (replies, execution.runs) == ([JOBS], 2)
+
+
+def test_other_clients_may_use_its_keys():
+    with queue_in(WHOLE, "abc", 20, lease_reads=False) as (cluster, client):
+        others = [cluster.connect(number % 3, WHOLE) for number in range(9)]
+        replies, executions, locks = [], set(), machines_of(cluster, WHOLE)[0].node.whole.locks
+
+        def update_job(other):
+            executions.update(execution for execution in locks.running if len(execution.keys) > JOBS)
+            return [("HINCRBY", f"{{q}}{other.number}", "tries", 1)]
+
+        cluster.loop.call_later(200, client.ask, [DRAINING], replies.append)
+        counts = cluster.load(others, update_job, 1500)
+        assert replies == [JOBS] and counts.count(1) == 2 * len(others)
+        assert [execution.runs for execution in executions] == [2]
+
+
 def test_each_key_may_name_the_next():
     with queue_in(SPREAD, jobs=1, lease_reads=False) as (cluster, client):
         client.call("MSET", *[f"{{q}}link{number}" for step in range(999) for number in (step, step + 1)])

@@ -16,6 +16,7 @@ class Variant(NamedTuple):
     has_hashes: bool = False
     is_cold: bool = False
     peer_waits: bool = False
+    is_bursty: bool = False
 
 
 PLAIN = Variant("")
@@ -26,6 +27,7 @@ VARIANTS = {
     "wait": Variant("beside `WAIT 1 1000`", ("A", "B", "F"), peer_waits=True),
     "all-nodes": Variant("with clients at all nodes", routing=ALL_NODES),
     "cluster-client": Variant("with cluster clients", routing=BY_SLOT),
+    "bursts": Variant("in bursts", is_bursty=True),
     "cold": Variant("with the page cache dropped", is_cold=True),
     "hashes": Variant("on hashes", has_hashes=True),
 }

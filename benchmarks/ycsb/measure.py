@@ -6,6 +6,7 @@ are left idle: a frozen cluster would lose its leases.
 
 import contextlib
 import statistics
+import time
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -27,6 +28,8 @@ LEAD_IN_SHARE = 0.4            # of a turn, and before it: leases may have ended
 FULL_SPEED_FACTOR = 4          # times the operations of a paced turn
 PRIMING_SHARE = 0.5            # operations for each key, which fill the caches and the upper levels
 QUIET_S = 0.1
+BURST_SHARE = 0.8              # of a turn: 2 s by default
+PAUSE_SHARES = (0.8, 1.6, 1.2)     # of a turn, before each burst in rotation: 2 to 4 s by default
 
 
 class Figures(NamedTuple):
@@ -102,8 +105,13 @@ class Meter:
         self.send(load, self.operations_in(load, self.size.warm_up_seconds))
 
     def take_turn(self, load: Load) -> None:
-        operations = self.operations_in(load, self.size.turn_seconds)
-        lead_in = self.operations_in(load, LEAD_IN_SHARE * self.size.turn_seconds)
+        turn_seconds = self.size.turn_seconds
+        if load.variant.is_bursty:
+            time.sleep(PAUSE_SHARES[len(self.turns[load]) % len(PAUSE_SHARES)] * turn_seconds)
+            operations, lead_in = self.operations_in(load, BURST_SHARE * turn_seconds), 1
+        else:
+            operations = self.operations_in(load, turn_seconds)
+            lead_in = self.operations_in(load, LEAD_IN_SHARE * turn_seconds)
         with kept_cold(self.store) if load.variant.is_cold else contextlib.nullcontext():
             before, after = self.send(load, lead_in + operations, lead_in)
         cpu_seconds = after.cpu_seconds - before.cpu_seconds - table_seconds(self.store, before, after)

@@ -30,7 +30,8 @@ class Production(contextlib.ExitStack):
         page = ROOT / "docs/production.md"
         setup = guide if guide.page == page else Guide(page, self.port)
         setup.names |= {"16379": self.port + 10_000, "26379": free_port(), "9479": free_port(),
-                        "/etc/resp-kv": "$PWD/$node", "/var/lib/resp-kv": "$PWD/data-$node", "2gb": "256mb"}
+                        "7379": free_port(), "/etc/resp-kv": "$PWD/$node",
+                        "/var/lib/resp-kv": "$PWD/data-$node", "2gb": "256mb"}
         setup.names |= dict.fromkeys(without, "")
         for words in "make-cert", "resp-kv.conf", "export":
             setup.run_script(words)

@@ -126,7 +126,7 @@ def test_production(guide, produce):
         eventually(visits)
 
 
-@pytest.mark.parametrize("standalone", ["yes", pytest.param("no", marks=pytest.mark.long)])
+@pytest.mark.parametrize("standalone", ["no", pytest.param("yes", marks=pytest.mark.long)])
 def test_security(guide, produce, standalone):
     cluster = produce(*FEW_PARTITIONS, "--cluster-standalone", standalone)
     guide.names["/etc/resp-kv"] = folder = cluster.nodes[1].folder
@@ -189,7 +189,7 @@ def test_migrate(guide, produce, make_node, tmp_path):
 
     spread = make_node("--cluster-enabled", "yes", *FEW_PARTITIONS, "--user", "mover on >word ~* &* +@all")
     eventually(lambda: READY in spread.log)
-    standalone = produce(*FEW_PARTITIONS)
+    standalone = produce(*FEW_PARTITIONS, "--cluster-standalone", "yes")
     os.environ.update(OLD=f"redis://mover:word@{at(spread)}", NEW=standalone.url())
     import_twice(guide, spread.client(), standalone.client())
     assert standalone.client().rename("late", "another slot")

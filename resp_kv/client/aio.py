@@ -5,9 +5,10 @@ import inspect
 
 import redis
 
-from resp_kv.client import connections, requests
-from resp_kv.client.codec import TEXT
-from resp_kv.client.requests import Habits
+from . import connections, requests
+from .codec import TEXT
+from .endpoints import endpoints
+from .requests import Habits
 
 
 class AsyncClient:
@@ -15,8 +16,7 @@ class AsyncClient:
 
     def __init__(self, nodes, *, codec=TEXT, resolver=None, retries=5, **options):
         self._habits = Habits(codec, resolver, retries)
-        self._addresses = connections.addresses(nodes)
-        self._options = connections.checked(options)
+        self._endpoints = endpoints(nodes, options)
         self._nodes = {}
         self._at = 0
 
@@ -71,17 +71,18 @@ class AsyncClient:
     async def _do(self, step):
         match step:
             case requests.Command(words, address):
-                node = self._node(address or self._addresses[self._at])
+                node = self._node(self._at, address)
                 return await node.execute_command(*words)
             case requests.NextNode():
-                self._at = (self._at + 1) % len(self._addresses)
+                self._at = (self._at + 1) % len(self._endpoints)
             case requests.Pause(seconds):
                 await asyncio.sleep(seconds)
             case requests.Call(function, argument):
                 result = function(argument)
                 return await result if inspect.isawaitable(result) else result
 
-    def _node(self, address):
-        if address not in self._nodes:
-            self._nodes[address] = connections.async_node(address, self._options)
-        return self._nodes[address]
+    def _node(self, at, address):
+        if (at, address) not in self._nodes:
+            endpoint = self._endpoints[at].moved_to(address) if address else self._endpoints[at]
+            self._nodes[at, address] = connections.async_node(endpoint)
+        return self._nodes[at, address]

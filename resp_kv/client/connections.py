@@ -12,14 +12,14 @@ from redis.asyncio.retry import Retry as AsyncRetry
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from resp_kv.client.errors import NotConnected
+from .errors import NotConnected
 
 # Longer than the server's own time-outs: it knows better what became of a request.
 OPTIONS = {"socket_timeout": 10.0, "socket_connect_timeout": 2.0}
 NO_RETRIES = 0
 
 
-class Connection(redis.Connection):
+class TellsNotConnected(redis.connection.AbstractConnection):
     def connect(self):
         try:
             super().connect()
@@ -29,7 +29,7 @@ class Connection(redis.Connection):
             raise NotConnected(str(error)) from error
 
 
-class AsyncConnection(redis.asyncio.Connection):
+class AsyncTellsNotConnected(redis.asyncio.connection.AbstractConnection):
     async def connect(self):
         try:
             await super().connect()
@@ -39,39 +39,19 @@ class AsyncConnection(redis.asyncio.Connection):
             raise NotConnected(str(error)) from error
 
 
-def node(address, options):
+def node(endpoint):
     """A redis.Redis for one node. Errors of commands are redis-py's, or NotConnected."""
-    host, port = address
-    return redis.Redis(connection_pool=redis.ConnectionPool(
-        connection_class=Connection, host=host, port=port,
-        retry=Retry(NoBackoff(), NO_RETRIES), **{**OPTIONS, **options}))
+    return _client(redis, TellsNotConnected, Retry, endpoint)
 
 
-def async_node(address, options):
-    host, port = address
-    return redis.asyncio.Redis(connection_pool=redis.asyncio.ConnectionPool(
-        connection_class=AsyncConnection, host=host, port=port,
-        retry=AsyncRetry(NoBackoff(), NO_RETRIES), **{**OPTIONS, **options}))
+def async_node(endpoint):
+    return _client(redis.asyncio, AsyncTellsNotConnected, AsyncRetry, endpoint)
 
 
-def addresses(nodes):
-    """(host, port) of each node of "host:port", or of an iterable of these; ValueError."""
-    found = [_address(text) for text in ([nodes] if isinstance(nodes, str) else nodes)]
-    if not found:
-        raise ValueError("at least one node is needed, such as '127.0.0.1:7001'")
-    return found
-
-
-def checked(options):
-    """Options for redis-py, without those that this client must decide itself."""
-    for name in ("decode_responses", "retry", "retry_on_timeout", "retry_on_error"):
-        if options.get(name):
-            raise TypeError(f"{name} is decided by resp_kv.client: see codec and retries")
-    return {name: value for name, value in options.items() if value is not None}
-
-
-def _address(text):
-    host, _, port = text.rpartition(":")
-    if not host or not port.isdecimal():
-        raise ValueError(f"{text!r} is no address such as '127.0.0.1:7001'")
-    return host.strip("[]"), int(port)
+def _client(library, mixin, retry_class, endpoint):
+    """`library` is redis or redis.asyncio, which have the same names."""
+    transport = library.UnixDomainSocketConnection if "path" in endpoint.options else library.Connection
+    base = library.SSLConnection if endpoint.is_tls else transport
+    return library.Redis(connection_pool=library.ConnectionPool(
+        connection_class=type(base.__name__, (mixin, base), {}),
+        retry=retry_class(NoBackoff(), NO_RETRIES), **{**OPTIONS, **endpoint.options}))

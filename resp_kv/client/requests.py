@@ -23,8 +23,8 @@ from typing import Any
 
 import redis
 
-from resp_kv.client.codec import TEXT, Codec
-from resp_kv.client.errors import (
+from .codec import TEXT, Codec
+from .errors import (
     ClientError,
     Conflict,
     TooManySiblings,

@@ -4,25 +4,25 @@ import time
 
 import redis
 
-from resp_kv.client import connections, requests
-from resp_kv.client.codec import TEXT
-from resp_kv.client.requests import Habits
+from . import connections, requests
+from .codec import TEXT
+from .endpoints import endpoints
+from .requests import Habits
 
 
 class Client:
     """A client of a cluster; every node serves every key.
 
-    nodes      "host:port" or a list of these: the first is used, the next when it cannot be reached
+    nodes      "host:port", a URL, or a list of these: the first is used, the next when it cannot be reached
     codec      values <-> bytes (TEXT: str)
     resolver   decides between siblings where a call names no other one
     retries    repetitions of a request that failed and may be repeated
-    options    redis-py's options of a connection: password, socket_timeout, db, ...
+    options    redis-py's options of a connection: password, socket_timeout, db, ssl, ssl_ca_certs, ...
     """
 
     def __init__(self, nodes, *, codec=TEXT, resolver=None, retries=5, **options):
         self._habits = Habits(codec, resolver, retries)
-        self._addresses = connections.addresses(nodes)
-        self._options = connections.checked(options)
+        self._endpoints = endpoints(nodes, options)
         self._nodes = {}
         self._at = 0
 
@@ -97,15 +97,16 @@ class Client:
     def _do(self, step):
         match step:
             case requests.Command(words, address):
-                return self._node(address or self._addresses[self._at]).execute_command(*words)
+                return self._node(self._at, address).execute_command(*words)
             case requests.NextNode():
-                self._at = (self._at + 1) % len(self._addresses)
+                self._at = (self._at + 1) % len(self._endpoints)
             case requests.Pause(seconds):
                 time.sleep(seconds)
             case requests.Call(function, argument):
                 return function(argument)
 
-    def _node(self, address):
-        if address not in self._nodes:
-            self._nodes[address] = connections.node(address, self._options)
-        return self._nodes[address]
+    def _node(self, at, address):
+        if (at, address) not in self._nodes:
+            endpoint = self._endpoints[at].moved_to(address) if address else self._endpoints[at]
+            self._nodes[at, address] = connections.node(endpoint)
+        return self._nodes[at, address]

@@ -429,7 +429,7 @@ def test_moved_is_followed_and_is_no_retry(make_client, store, configure, key):
 @pytest.mark.parametrize("example", EXAMPLES, ids=["cart", "asyncio", "contexts"])
 def test_examples_of_the_document(store, example):
     example = re.sub(r"127\.0\.0\.1:700([1-3])", lambda found: store.addresses[int(found[1]) - 1], example)
-    exec(compile(example, "versions.md", "exec"), {})
+    exec(compile(example.replace("resp_kv_client", "resp_kv.client"), "versions.md", "exec"), {})
 
 
 # -- nodes that fail: these come last, because the cluster takes a while to recover ------------------

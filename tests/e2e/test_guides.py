@@ -20,6 +20,7 @@ from benchmarks.distance.layouts import LAYOUTS
 from cluster.placement.cluster_version import NEWEST
 from resp_kv import __version__
 from resp_kv.cli.backups.points import written
+from resp_kv.client import Client
 from tests.e2e import test_developer_guides
 from tests.e2e.cluster import Cluster, accepted
 from tests.e2e.following.harness import real
@@ -116,6 +117,10 @@ def test_production(guide, produce):
     with application["client"] as client:
         with pytest.raises(redis.exceptions.NoPermissionError):
             client.flushall()
+        urls = [f"rediss://127.0.0.{number}:{cluster.port}/1" for number in (1, 2, 3)]
+        login = {"username": "app", "password": Path("app.secret").read_text().strip()}
+        with Client(urls, **login, **application["options"]) as versions:
+            assert versions.get("visits") == "1"
         host, _ = application["sentinel"].discover_master("mymaster")
         cluster.nodes[int(host[-1])].kill()
 

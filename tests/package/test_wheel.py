@@ -16,8 +16,7 @@ BUILT = shutil.ignore_patterns("*.c", "*.so", "*.pyc")
 BUILD = "from setuptools import build_meta; build_meta.build_wheel('dist')"
 
 
-@pytest.mark.slow
-def test_three_packages_and_the_sample_files(tmp_path):
+def wheel_without_modules(tmp_path):
     for name in SOURCES:
         if (ROOT / name).is_dir():
             shutil.copytree(ROOT / name, tmp_path / name, ignore=BUILT)
@@ -26,7 +25,12 @@ def test_three_packages_and_the_sample_files(tmp_path):
     subprocess.run([sys.executable, "-c", BUILD],
                    cwd=tmp_path, env=os.environ | {"RESP_KV_MODULES": "no"}, capture_output=True, check=True)
     [wheel] = (tmp_path / "dist").iterdir()
-    with zipfile.ZipFile(wheel) as archive:
+    return wheel
+
+
+@pytest.mark.slow
+def test_three_packages_and_the_sample_files(tmp_path):
+    with zipfile.ZipFile(wheel_without_modules(tmp_path)) as archive:
         names = archive.namelist()
     assert {name.partition("/")[0] for name in names if not name.startswith("resp_kv-")} == {
         "cluster", "engine", "resp_kv"}

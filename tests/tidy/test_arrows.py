@@ -79,8 +79,9 @@ def test_client_knows_only_itself():
         f"{path.relative_to(ROOT)} imports {name}"
         for path in sources("resp_kv/client")
         for name in imports_of(path)
-        if name.partition(".")[0] in OURS and not f"{name}.".startswith("resp_kv.client.")
+        if name.partition(".")[0] in OURS
     ]
+    wrong += [path.name for path in sources("resp_kv/client") if "from .." in path.read_text()]
     assert wrong == []
 
 

@@ -96,7 +96,11 @@ def test_pip(line):
     verb, *wanted = words_of(line)
     assert verb == "install"
     for word in wanted:
-        if word.startswith("."):
+        if word.startswith("./"):
+            assert (ROOT / word / "pyproject.toml").exists()
+        elif word.startswith("git+"):
+            assert (ROOT / word.partition("#subdirectory=")[2] / "pyproject.toml").exists()
+        elif word.startswith("."):
             assert Requirement("resp-kv" + word[1:]).extras <= set(extras)
         else:
             assert Requirement(word).name != "resp-kv", "it is not published"

@@ -12,6 +12,7 @@ import pytest
 
 from cluster.quorum import outcome
 from resp_kv.client import Client, union
+from resp_kv.client.endpoints import endpoints
 from resp_kv.client.errors import MAY_HAVE_HAPPENED
 
 ROOT = Path(__file__).parents[3]
@@ -33,6 +34,32 @@ def test_options_that_would_break_the_promises():
     for name in ("decode_responses", "retry_on_timeout", "retry", "retry_on_error"):
         with pytest.raises(TypeError, match=f"{name} is decided by resp_kv.client"):
             Client("a:1", **{name: True})
+    with pytest.raises(TypeError, match="decode_responses"):
+        Client("redis://a:1?decode_responses=yes")
+
+
+@pytest.mark.parametrize("url", [
+    "redis://:12/cret@host", "redis://:se#cret@host:1", "redis://app:1?cret@host", "redis://:se[cret@host",
+    "redis://host?password=se#cret", ":secret@host:1", "http://:secret@host", "redis://:secret@host/one",
+    "unix://:secret@"])
+def test_a_faulty_url_names_percent_encoding_and_shows_no_password(url):
+    with pytest.raises(ValueError, match="percent-encoding") as raised:
+        Client(url)
+    assert "cret" not in str(raised.value) and raised.value.__cause__ is None
+
+
+@pytest.mark.parametrize("nodes, options", [
+    ("a:1", {"ssl_ca_certs": "ca.crt"}), ("redis://a?ssl=false", {}),
+    ("redis://a?ssl_ca_certs=ca.crt", {}), ("unix:///a", {"ssl": True})])
+def test_tls_is_never_left_out_in_silence(nodes, options):
+    with pytest.raises(ValueError, match="TLS"):
+        Client(nodes, **options)
+
+
+def test_a_redirection_keeps_the_login_the_database_and_tls():
+    [endpoint] = endpoints("rediss://app:secret@a:1/2", {})
+    assert endpoint.moved_to(("b", 3)) == endpoints("rediss://app:secret@b:3/2", {})[0]
+    assert "secret" not in repr(endpoint)
 
 
 def test_without_redis_py_the_sentence_says_what_to_install():

@@ -1,0 +1,104 @@
+"""The client installs by itself, without a compiler, and shares no file with the server.
+
+Each test makes a new environment, and needs the package index that `make build` uses."""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import venv
+from pathlib import Path
+
+import pytest
+
+from resp_kv import __version__
+from tests.e2e.server import Node
+from tests.package.test_wheel import BUILT, wheel_without_modules
+
+ROOT = Path(__file__).parents[2]
+WITHOUT_COMPILER = os.environ | {"CC": "/bin/false", "CXX": "/bin/false"}
+PROGRAM = """
+import sys
+from {package} import EMPTY_CONTEXT, JSON_SET, Client, union
+with Client(sys.argv[1], codec=JSON_SET, resolver=union) as client:
+    client.put("cart", {{"milk"}})
+    client.put("cart", {{"eggs"}}, EMPTY_CONTEXT)
+    print(*sorted(client.get("cart")))
+"""
+LISTING = """
+import importlib.metadata, json
+print(json.dumps({each.name: [each.version, [str(file) for file in each.files]]
+                  for each in importlib.metadata.distributions()}))
+"""
+
+pytestmark = pytest.mark.slow
+
+
+class Environment:
+    def __init__(self, folder):
+        venv.create(folder, symlinks=True)
+        self.folder, self.python = folder, folder / "bin/python"
+
+    def pip(self, *words):
+        pip("--python", self.python, *words)
+
+    def run(self, program, *words):
+        return subprocess.run([self.python, "-I", "-c", program, *words], cwd=self.folder, check=True,
+                              stdout=subprocess.PIPE, text=True).stdout
+
+    def installed(self):
+        """Return {name: [version, files]}. Before Python 3.11.3, redis-py needs async-timeout."""
+        return {name: facts for name, facts in json.loads(self.run(LISTING)).items()
+                if name != "async-timeout"}
+
+
+def pip(*words):
+    subprocess.run([sys.executable, "-m", "pip", "-q", "--disable-pip-version-check", *words],
+                   env=WITHOUT_COMPILER, check=True)
+
+
+@pytest.fixture(scope="module")
+def url(tmp_path_factory):
+    with Node(tmp_path_factory.mktemp("node")) as node:
+        yield f"redis://127.0.0.1:{node.port}/1"
+
+
+def check_client_alone(environment, url):
+    installed = environment.installed()
+    assert installed.keys() == {"redis", "resp-kv-client"}
+    version, files = installed["resp-kv-client"]
+    assert version == __version__
+    assert {file.partition("/")[0] for file in files} == {
+        "resp_kv_client", f"resp_kv_client-{version}.dist-info"}
+    assert any(file.endswith("/LICENSE") for file in files)
+    assert environment.run(PROGRAM.format(package="resp_kv_client"), url) == "eggs milk\n"
+
+
+def test_from_a_wheel_and_beside_the_server(tmp_path, url):
+    pip("wheel", "--no-deps", "--wheel-dir", tmp_path / "wheels", ROOT / "resp_kv/client")
+    [wheel] = (tmp_path / "wheels").iterdir()
+    assert wheel.name.endswith("-py3-none-any.whl")
+    environment = Environment(tmp_path / "environment")
+    environment.pip("install", "--no-compile", wheel)
+    check_client_alone(environment, url)
+
+    environment.pip("install", "--no-compile", "--no-deps", f"{wheel_without_modules(tmp_path)}[client]")
+    installed = environment.installed()
+    assert set(installed["resp-kv"][1]).isdisjoint(installed["resp-kv-client"][1])
+    environment.pip("uninstall", "--yes", "resp-kv-client")
+    assert environment.run(PROGRAM.format(package="resp_kv.client"), url) == "eggs milk\n"
+
+
+def test_from_a_git_url(tmp_path, url):
+    """The repository is made here, so that it has what is not committed yet."""
+    repository = tmp_path / "repository"
+    shutil.copytree(ROOT / "resp_kv/client", repository / "resp_kv/client", symlinks=True, ignore=BUILT)
+    for name in "LICENSE", "pyproject.toml", "setup.py", "resp_kv/__init__.py":
+        shutil.copy(ROOT / name, repository / name)
+    author = "-c", "user.name=test", "-c", "user.email=test@example.org"
+    for words in ["init"], ["add", "."], [*author, "commit", "--message", "all"]:
+        subprocess.run(["git", *words], cwd=repository, check=True, capture_output=True)
+    environment = Environment(tmp_path / "environment")
+    environment.pip("install", "--no-compile", f"git+{repository.as_uri()}#subdirectory=resp_kv/client")
+    check_client_alone(environment, url)

@@ -54,6 +54,9 @@ class FixedSources:
     def values(self):
         return self.fixed
 
+    def by_file(self, acl_text=None):
+        return {}
+
     def edited_ms(self, key=""):
         return 1
 

@@ -456,7 +456,10 @@ def test_a_write_that_timed_out_before_it_began_is_unavailable(make_client, stor
     context = client.put(key, "old", level="ALL")
     failing.freeze(1)
     failing.freeze(2)
-    with pytest.raises(Unavailable, match="nothing was done"):
+    # Under a read lease the node reads alone, and the write would begin.
+    with pytest.raises(Unavailable):
+        eventually(lambda: not client.get_versions(key, timeout_ms=50))
+    with pytest.raises(Unavailable, match="TIMEOUT.*nothing was done"):
         client.put(key, "new", context, timeout_ms=100)
     failing.mend()
     assert client.get_versions(key, "ALL").values == ["old"]

@@ -47,6 +47,9 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
         lambda it: b" has at most 65" in it.reply[:50] and max(map(len, it.words)) > 65_000,
     "A hash with field deadlines cannot have a field that has the very form of a stored deadline.":
         lambda it: it.reply.startswith(b"-ERR a hash cannot have both field deadlines and "),
+    "A group or consumer with a very long name has a limited number of pending entries.":
+        lambda it: it.reply.startswith(b"-ERR a group or consumer with a name of ")
+        and max(map(len, it.words)) > 256,
     "On a cluster one command writes at most 256 MB.":
         lambda it: it.reply.startswith(b"-ERR on a cluster one command, transaction or script writes at "),
     "A cluster refuses SWAPDB.":

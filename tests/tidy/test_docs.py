@@ -106,6 +106,12 @@ def test_every_decision_is_in_the_index_under_a_number_of_its_own():
     assert len({name[:4] for name in records}) == len(records)
 
 
+def test_the_guides_stay_short():
+    references = {"commands.md", "configuration.md", "metrics.md"}
+    guides = [page for page in (ROOT / "docs").glob("*.md") if page.name not in references]
+    assert sum(len(page.read_text().split()) for page in guides) <= 25_000
+
+
 def test_decisions_name_no_seeds():
     """A seed means another history after the next change to the simulator."""
     assert [f"{page.name} names {seed}" for page in sorted((ROOT / "docs/decisions").glob("*.md"))

@@ -2,6 +2,7 @@
 
 import json
 import random
+import re
 
 import pytest
 
@@ -76,6 +77,16 @@ def test_the_start_of_a_value_is_shown(served, tab, key):
     served[0].execute_command(command, key, *words)
     text = look_up(tab, key)
     assert [part for part in wanted if part not in text] == [], text
+
+
+@pytest.mark.parametrize("words", [("SET", "v"), ("HSET", "f", "v")], ids=["string", "hash"])
+def test_a_key_shows_its_ttl(served, tab, words):
+    client, key = served[0], f"expiring by {words[0]}"
+    assert "TTL" not in look_up(tab, key)
+    client.execute_command(words[0], key, *words[1:])
+    assert "TTL: none" in look_up(tab, key)
+    client.expire(key, 9999)
+    assert re.search(r"TTL: 9,\d\d\d s \(2 h\)", look_up(tab, key))
 
 
 def test_a_large_version_is_kept_whole(served, tab):

@@ -1,10 +1,11 @@
-// "Inspect a key": where it lies, its versions, and the button that resolves a conflict.
+// "Inspect a key": where it lies, its TTL, its versions, and the button that resolves a conflict.
 
 import { askShortened, post } from "./asking.js";
 import { previewOf, textPreview } from "./preview.js";
-import { at, counted, made, write } from "./showing.js";
+import { age, at, counted, made, whole, write } from "./showing.js";
 
 const NO_KEY = "There is no such key.";
+const PTTL_OF_NO_KEY = -2;
 
 // Answers may come in any order, and only those of the latest lookup are shown.
 let latestLookup = 0;
@@ -16,20 +17,22 @@ export async function lookAtKey(key, database) {
   if (lookup === latestLookup) show(found);
 }
 
-function show({ where, cards = [], contents = [] }) {
+function show({ where, ttl = "", cards = [], contents = [] }) {
   write(at("where"), where);
+  write(at("ttl"), ttl);
   at("versions").replaceChildren(...cards);
   at("contents").replaceChildren(...contents);
 }
 
 // The context is read first: resolving must not replace a version that was never shown.
 async function inspected(key, database) {
-  const [value, where, versions, nodes, kind] = await askShortened(database, [
-    ["KV.GET", key], ["KV.WHERE", key], ["KV.VERSIONS", key], ["KV.NODES"], ["TYPE", key]]);
+  const [value, where, versions, nodes, kind, pttl] = await askShortened(database, [
+    ["KV.GET", key], ["KV.WHERE", key], ["KV.VERSIONS", key], ["KV.NODES"], ["TYPE", key], ["PTTL", key]]);
+  const ttl = pttl.error ?? (pttl.value === PTTL_OF_NO_KEY ? "" : ttlOf(pttl.value));
   if (where.error) {
     if (kind.error) throw new Error(kind.error);
     return kind.value === "none" ? { where: NO_KEY }
-      : { where: `A ${kind.value}. ${where.error}`, contents: await previewOf(key, database, kind.value) };
+      : { where: `A ${kind.value}. ${where.error}`, ttl, contents: await previewOf(key, database, kind.value) };
   }
   const names = Object.fromEntries((nodes.value ?? where.value.replicas).map((node) => [node.id, node.address]));
   const isCollection = kind.value && !["none", "string"].includes(kind.value);
@@ -39,6 +42,7 @@ async function inspected(key, database) {
   const context = found.length > 1 && !isCollection && value.value?.[0];
   const cards = found.map((version) => {
     const box = card(version, names, isCollection ? description : version.value ?? "(deleted)");
+    if (context && version.value !== null) box.append(made("p", ttlOf(version.ttl)));
     if (context) box.append(keepButton({ database, key, dot: version.dot, context }));
     return box;
   });
@@ -46,9 +50,16 @@ async function inspected(key, database) {
   const absence = versions.error ?? (needsPreview ? "" : NO_KEY);
   return {
     where: placeOf(where.value),
+    ttl,
     cards: cards.length ? cards : [made("p", absence)],
     contents: needsPreview ? await previewOf(key, database, kind.value) : [],
   };
+}
+
+function ttlOf(milliseconds) {
+  if (milliseconds < 0) return "TTL: none";
+  const seconds = Math.ceil(milliseconds / 1000);
+  return `TTL: ${whole(seconds)} s${seconds < 60 ? "" : ` (${age(seconds)})`}`;
 }
 
 function placeOf({ slot, partition, replicas }) {

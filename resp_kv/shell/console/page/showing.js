@@ -33,14 +33,21 @@ export function drawn(name, fields) {
   return element;
 }
 
+function cellOf(text) {
+  const cell = made("td", text, /^[\d.,]+( [a-z%]+)?$/i.test(text) ? "number" : "");
+  cell.style.setProperty("--letters", Math.max(...cell.textContent.split("\n").map((line) => line.length)));
+  return cell;
+}
+
 export function fill(table, columns, rows, nothing) {
   const head = made("tr");
   head.append(...columns.map((column) => made("th", column)));
   const body = rows.map((row) => {
     const line = made("tr");
-    line.append(...row.map((cell) => made("td", cell ?? "-", /^[\d.,]+( [a-z]+)?$/i.test(cell) ? "number" : "")));
+    line.append(...row.map((cell) => cellOf(cell ?? "-")));
     return line;
   });
+  table.style.setProperty("--columns", columns.length);
   table.replaceChildren(...(rows.length ? [head, ...body] : [made("caption", nothing)]));
 }
 

@@ -2,16 +2,17 @@
 
     python -m benchmarks.elastic.screenshots [--seconds 300] [--to docs]
 
-Three nodes serve a light load whose rate swings slowly, until the charts are full. Then one node is killed,
-and comes back without its data, under a rate limit that makes the refill last. It needs chromium. Use a quiet
-machine, since the pictures show latencies.
+Three nodes serve thousands of commands a second, at a rate that swings slowly, until the charts are full. A
+few keys are much hotter than the rest. Then one node is killed, and comes back without its data, under a rate
+limit that makes the refill last. It needs chromium and pngquant. Use a quiet machine, since the pictures show
+latencies.
 """
 
 import argparse
-import itertools
 import math
 import random
 import shutil
+import subprocess
 import tempfile
 import threading
 import time
@@ -25,9 +26,10 @@ from playwright.sync_api import Page, sync_playwright
 from tests.e2e.cluster import Cluster
 from tests.e2e.two_servers import free_port
 
-WIDTH, MARGIN = 1150, 12
+WIDTH, MARGIN = 1200, 12
 KEYS, VALUE_BYTES, BATCH = 20_000, 2000, 500
-TURNS_A_SECOND = 60
+COMMANDS_A_SECOND = 3000           # at the first node; each of the others gets half as many
+PIPELINED = 20
 PATIENCE_MS = 120_000
 
 
@@ -39,35 +41,43 @@ def fill(node: Any) -> None:
             pipe.execute()
 
 
-def make_load(node: Any, has_to_stop: threading.Event) -> None:
+def make_load(node: Any, rate: float, has_to_stop: threading.Event) -> None:
     pages, queue = node.client(), node.client(db=1)
-    for turn in itertools.count():
-        swing = 1 + 0.3 * math.sin(time.monotonic() / 15)
-        if has_to_stop.wait(1 / (TURNS_A_SECOND * swing)):
-            return
+    due = time.monotonic()
+    while not has_to_stop.wait(due - time.monotonic()):
+        swing = 1 + 0.3 * math.sin(due / 15)
+        due = max(due + (PIPELINED + 2) / (rate * swing), time.monotonic() - 1)
         with suppress(redis.RedisError):   # the node that is killed may lead
-            pages.get(f"page:{random.randrange(KEYS)}")
-            pages.set(f"session:{random.randrange(1000)}", turn, ex=600)
-            queue.rpush("jobs", turn)
-            queue.lpop("jobs")
+            read_pages(pages.pipeline(transaction=False))
+            queue.pipeline(transaction=False).rpush("jobs", "mail").lpop("jobs").execute()
 
 
-def save(page: Page, last_section: str, path: Path) -> None:
-    box = page.locator(last_section).bounding_box()
+def read_pages(pipe: Any) -> None:
+    """Page N is read about 1/N times as often as the first."""
+    pipe.set(f"session:{random.randrange(1000)}", "token", ex=600)
+    for _ in range(PIPELINED - 1):
+        pipe.get(f"page:{int(KEYS ** random.random())}")
+    pipe.execute()
+
+
+def save(page: Page, last_element: str, path: Path) -> None:
+    box = page.locator(last_element).bounding_box()
     assert box is not None
     page.screenshot(path=path, full_page=True,
                     clip={"x": 0, "y": 0, "width": WIDTH, "height": box["y"] + box["height"] + MARGIN})
+    subprocess.run(["pngquant", "--force", "--nofs", "--strip", "--output", path, "128", path], check=True)
     print(path, page.locator("#verdict").inner_text(), page.locator("#transfers").inner_text(), flush=True)
 
 
 def take_pictures(cluster: Any, page: Page, folder: Path) -> None:
     page.get_by_text("healthy").wait_for()
-    page.locator("#databases tr").first.wait_for()
-    save(page, "#leaders", folder / "console.png")
+    page.locator("#hot-keys td").first.wait_for()
+    page.wait_for_timeout(6000)            # the nodes count hot keys only since the page has been open
+    save(page, "#hot-keys", folder / "console.png")
     cluster.kill(2)
     page.locator("#databases").get_by_text("writes behind").first.wait_for()
     page.wait_for_timeout(4000)
-    save(page, "#leaders", folder / "console-node-down.png")
+    save(page, "#hot-keys", folder / "console-node-down.png")
     shutil.rmtree(cluster[2].data)
     cluster[2].start("--repair-rate-limit", "2mb")
     page.wait_for_function("() => document.querySelector('#transfers progress')?.value > 0.3")
@@ -86,8 +96,11 @@ def main() -> None:
             node.start(wait=False)
         cluster.wait_for("ok")
         fill(cluster[1])
-        load = threading.Thread(target=make_load, args=(cluster[0], has_to_stop), daemon=True)
-        load.start()
+        rates = COMMANDS_A_SECOND, COMMANDS_A_SECOND / 2, COMMANDS_A_SECOND / 2
+        loads = [threading.Thread(target=make_load, args=(node, rate, has_to_stop), daemon=True)
+                 for node, rate in zip(cluster.nodes, rates, strict=True)]
+        for load in loads:
+            load.start()
         time.sleep(options.seconds)
         with sync_playwright() as playwright:
             browser = playwright.chromium.launch(executable_path=shutil.which("chromium"),
@@ -98,7 +111,8 @@ def main() -> None:
             page.goto(f"http://127.0.0.1:{port}/")
             take_pictures(cluster, page, options.to)
         has_to_stop.set()
-        load.join()
+        for load in loads:
+            load.join()
 
 
 if __name__ == "__main__":

@@ -57,6 +57,7 @@ from resp_kv.config.needs import (
     OWN_PORT,
     REDIRECTS,
     SENTINEL,
+    SHARED_USERS,
     SINGLE_NODE,
     SLOW_LOG,
     TCP,
@@ -404,6 +405,9 @@ cluster("cluster-shared-users", YesNo(), "no",
         "All nodes share their users, requirepass and user-consistency, as they always do with "
         "cluster-standalone or processes. An existing cluster begins once all nodes have this directive and "
         "equal users, and then shares for good.", ours=True, needs=CLUSTER)
+cluster("cluster-autosave-users", YesNo(), "no",
+        "Save each change of shared users in the data folders at once, so that it outlasts a restart of all "
+        "nodes. Set it on each node.", ours=True, needs=SHARED_USERS)
 cluster("node-dc", Label(), "dc1", "Data centre of this node.", ours=True, needs=CLUSTER)
 cluster("node-rack", Label(), "rack1",
         "Rack of this node; copies of a key go to different racks.", ours=True, needs=CLUSTER)

@@ -219,6 +219,10 @@ def load_text(node, text):
 @admin_command("acl|save", arity=2, complexity=PER_USER, tips=EVERY_NODE,
                summary="Writes the users into the file that aclfile names.")
 def save(client, args):
+    shared = client.node.shared_users
+    if shared and shared.saves_changes and not client.node.config.get("aclfile"):
+        yield from confirm_change(client, args, shared, saved=True)
+        return OK
     check_file(client)
     yield from catch_up_users(client)
     with changing(client):

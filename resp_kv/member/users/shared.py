@@ -74,6 +74,10 @@ class SharedUsers(PeerProtocol):
     def shares_levels(self) -> bool:
         return self.levels.is_allowed
 
+    @property
+    def saves_changes(self) -> bool:
+        return bool(self.node.config.get("cluster-autosave-users"))
+
     # -- commands -----------------------------------------------------------------------------
 
     def changed(self, names: Iterable[bytes]) -> None:
@@ -135,8 +139,12 @@ class SharedUsers(PeerProtocol):
     def publish(self, values: Values) -> None:
         is_alive = self.local.coordinator.roster.is_alive
         absent = [member for member in self.local.others() if not is_alive(member)]
-        self.spread(b"NEW", self.user_set.change(values, self.node.now_ms),
-                    absent=absent if self.node.cluster_version >= SHARED_USERS else ())
+        update = self.user_set.change(values, self.node.now_ms)
+        if self.saves_changes:
+            update.saved = self.user_set.save(update.live).saved
+        self.spread(b"NEW", update, absent=absent if self.node.cluster_version >= SHARED_USERS else ())
+        if update.saved:
+            self.saved.store()
 
     # -- messages -----------------------------------------------------------------------------
 

@@ -84,7 +84,7 @@ class UserSharing(PeerProtocol):
             return f"that needs cluster version {SHARED_USERS}"
         if obstacle := self.obstacle():
             places = map(self.local.membership.place_of, obstacle.members)
-            return f"{obstacle.sentence} {', '.join(f'{place.ip}:{place.port}' for place in places)}"
+            return f"{obstacle.sentence} {' and '.join(f'{place.ip}:{place.port}' for place in places)}"
         return self.saved.problem or "not all nodes have confirmed yet that their users are equal"
 
     @property

@@ -66,8 +66,8 @@ build: $(READY)  ## make .venv and compile what changed
 serve: $(RUNNABLE)  ## run one node; PORT=6379 DIR=./data ARGS="--appendfsync always"
 	@exec $(BIN)/resp-kv serve --bind 127.0.0.1 --port $(PORT) --dir "$(DIR)" $(ARGS)
 
-cluster: $(RUNNABLE)  ## run a cluster of NODES=3 with Sentinels on this machine; ARGS=--standalone, see resp-kv local --help
-	@exec $(BIN)/resp-kv local --nodes $(NODES) --port $(CLUSTER_PORT) --dir "$(CLUSTER_DIR)" --sentinel $(ARGS)
+cluster: $(RUNNABLE)  ## run a cluster of NODES=3 with Sentinels and the console; ARGS=--standalone, see resp-kv local --help
+	@exec $(BIN)/resp-kv local --nodes $(NODES) --port $(CLUSTER_PORT) --dir "$(CLUSTER_DIR)" --sentinel --dev $(ARGS)
 
 test: $(READY)  ## linters and the quick tests, in the time of a first build; WORKERS=4 at a time
 	@$(MAKE) --no-print-directory --output-sync -j 2 $(LINTERS) test-bytecode

@@ -253,6 +253,12 @@ def local(
         typer.Option("--sentinel/--no-sentinel", show_default=False,
                      help="Let each node answer as a Sentinel, on its port plus 20000.")
     ] = None,
+    dev: Annotated[
+        bool | None,
+        typer.Option("--dev/--no-dev", show_default=False,
+                     help="Unless --set says otherwise: a console on each node's port plus 7500, and shared "
+                          "users that save themselves. A later --set keeps the other directives.")
+    ] = None,
 ) -> None:
     """Run a whole cluster on this machine until Ctrl-C.
 
@@ -262,7 +268,7 @@ def local(
         local_cluster.stop(folder, as_json)
     else:
         check_folder(folder)
-        wish = Wish(nodes, port, dc, weight, tuple(settings or ()), standalone, sentinel)
+        wish = Wish(nodes, port, dc, weight, tuple(settings or ()), standalone, sentinel, dev)
         raise typer.Exit(local_cluster.local(folder, wish, wait, as_json))
 
 

@@ -21,18 +21,19 @@ from resp_kv.config import config
 from tests.e2e.certificates import needs_openssl
 from tests.e2e.cluster import accepted, texts
 from tests.e2e.guide import Guide
-from tests.e2e.local_cluster import END_S, LocalCluster, until
+from tests.e2e.local_cluster import END_S, until
+from tests.e2e.make_cluster import MakeCluster, console_in
 from tests.e2e.production import Production
 from tests.e2e.server import ROOT, eventually
-from tests.e2e.two_servers import free_port
+from tests.e2e.test_console import Page
+from tests.e2e.tools.site import run
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")
 def local(tmp_path_factory):
-    options = "--sentinel", "--set", f"sentinel-port {free_port(3)}", "--set", "cluster-partitions 16"
-    with LocalCluster(tmp_path_factory.mktemp("guides") / "local", *options) as cluster:
+    with MakeCluster(tmp_path_factory.mktemp("guides") / "local") as cluster:
         yield cluster
 
 
@@ -99,6 +100,19 @@ def test_levels(guide, local):
             with pytest.raises(redis.ResponseError, match=r"NOQUORUM .*write level ALL.*nothing was done"):
                 reports.set("report", "2")
             assert local.client(1, db=1).set("report", "3")
+    check_reports(local)
+    assert Page(console_in(local.restart()), "reports:secret").ask(["PING"]) == (200, [{"value": "PONG"}])
+    local.mend()
+    check_reports(local)
+
+
+def check_reports(local):
+    """Every node has the user and its levels, and `doctor` has nothing to say of users or directives."""
+    for number in local.numbers:
+        levels = local.client(number, username="reports", password="secret").execute_command("KV.CONSISTENCY")
+        assert list(texts(levels).values())[:2] == ["ONE", "ALL"]
+    said = run("doctor", "--at", local.address(1))[1]
+    assert "3 nodes" in said and not re.search("users|user-consistency|no effect", said), said
 
 
 def test_start(guide, local):

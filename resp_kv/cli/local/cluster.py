@@ -15,6 +15,7 @@ import json
 import os
 import signal
 import time
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
@@ -27,6 +28,7 @@ from resp_kv.cli.local.node import ADDRESS, NodeProcess
 from resp_kv.cli.output import print_table, shell_word, tell
 from resp_kv.cli.signals import Signals
 from resp_kv.config.sentinel import databases_by_name
+from resp_kv.member.users.saved import FILE as USERS_FILE
 
 POLL_S = 0.1
 STOP_S = 30.0                    # a node flushes its memtable; then it is killed
@@ -47,6 +49,8 @@ def local(folder: Path, wish: local_layout.Wish, wait_s: float, as_json=False) -
                 node.check_ports()
                 _say_lacking_ports(node, layout, say)
             local_layout.write(folder, layout)      # not before: other ports may be asked for next
+            if layout.dev and layout.refuses_shared_users:
+                _end_sharing(nodes, missing, say)
             until_stopped.callback(_stop, missing, signals, say)
             for node in missing:
                 node.start()
@@ -57,6 +61,7 @@ def local(folder: Path, wish: local_layout.Wish, wait_s: float, as_json=False) -
         (_print_json if as_json else _print_table)(nodes, missing)
         _say_databases(nodes[0], folder, say)
         _say_sentinels(nodes, layout, say)
+        _say_console(nodes, say)
         if not missing:
             say("nothing to start: all run already; "
                 f"resp-kv local --stop --dir {shell_word(folder)} stops them")
@@ -112,6 +117,17 @@ def _members(nodes, say):
         if node.has_left():
             say(f"node {node.number} has left the cluster; without {node.folder} it joins as a new one")
     return [node for node in nodes if not node.has_left()]
+
+
+def _end_sharing(nodes: list[NodeProcess], missing: list[NodeProcess], say: Callable[[str], None]) -> None:
+    """Nodes go on sharing their users while any of them runs, or has the file of saved users."""
+    files = [path for node in nodes if (path := node.folder / USERS_FILE).exists()]
+    if files and missing != nodes:
+        say("the users stay shared until all nodes have been stopped")
+    elif files:
+        for path in files:
+            path.replace(f"{path}.old")
+        say(f"the users are no longer shared; those that were saved are set aside in node-N/{USERS_FILE}.old")
 
 
 def _wait_until_ready(nodes, signals, wait_s):
@@ -180,7 +196,8 @@ def _wait_for_ends(running, signals, seconds, is_enough, say):
 def _say_lacking_ports(node, layout, say):
     for name, usual, port in (
             ("cluster-client-port", layout.cluster_client_port(node.number), node.cluster_client_port),
-            ("sentinel-read-port", layout.read_port(node.number), node.read_port)):
+            ("sentinel-read-port", layout.read_port(node.number), node.read_port),
+            ("console-port", layout.console_port(node.number), node.console_port)):
         if port != usual:
             say(f"node {node.number} gets no {name}, since {usual} is in use; choose another first one with "
                 f"--set '{name} PORT'")
@@ -205,6 +222,11 @@ def _say_sentinels(nodes, layout, say):
             say(f"for clients that fail over, with the master name {name.decode()}: {url}")
 
 
+def _say_console(nodes: list[NodeProcess], say: Callable[[str], None]) -> None:
+    if url := next(filter(None, map(NodeProcess.console_url, nodes)), None):
+        say(f"the console: {url}")
+
+
 def _say_who_goes_on(nodes, folder, say):
     others = [node for node in nodes if node.pidfd is not None or node.find()]
     if others:
@@ -217,7 +239,7 @@ def _print_json(nodes, started):
              "dc": node.place.dc, "weight": float(node.place.weight), "pid": node.pid,
              "started": node in started, "dir": str(node.folder), "log": str(node.log),
              "sentinel_port": node.sentinel_port, "cluster_client_port": node.cluster_client_port,
-             "sentinel_read_port": node.read_port}
+             "sentinel_read_port": node.read_port, "console": node.console_url()}
             for node in nodes]
     print(json.dumps({"ready": True, "nodes": rows}), flush=True)
 

@@ -2,10 +2,11 @@
 
 The layout is written before the first node starts, and a later start must ask for the same, for nothing, or
 for more nodes, which then join: those that are there keep their ports and data centres. Fewer there are by
-`resp-kv cluster leave`. `--set` is remembered too, but may change: it only concerns how nodes run.
+`resp-kv cluster leave`. `--set` is remembered too, but may change: it only concerns how nodes run. The
+defaults of `--dev` lie beneath those settings, and are not stored among them.
 
     cluster.json   {"format": 1, "nodes": [{"port": 7001, "dc": "dc1", "weight": "1"}, ...],
-                    "set": ["appendfsync always", ...], "standalone": false, "sentinel": true}
+                    "set": ["appendfsync always", ...], "standalone": false, "sentinel": true, "dev": true}
     secret         cluster-secret of its nodes, drawn once, readable by nobody else
     node-count     among how many nodes a limit on memory is divided
 """
@@ -37,6 +38,7 @@ NODES_MAX = 100
 BUS_OFFSET = 10_000
 CLUSTER_CLIENT_OFFSET = 5_000
 READ_OFFSET = 6_000
+CONSOLE_OFFSET = 7_500                        # clusters at 7001, 8001, ... have the full thousands
 SENTINEL_OFFSET = 20_000
 OWN = frozenset(                              # each node has its own value of these
     """bind cluster-enabled cluster-port cluster-secret cluster-seeds daemonize dir logfile node-dc node-rack
@@ -56,6 +58,7 @@ class Wish:
     settings: tuple[str, ...] = ()
     standalone: bool | None = None
     sentinel: bool | None = None
+    dev: bool | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,10 +80,18 @@ class Layout:
     settings: tuple[str, ...]
     standalone: bool = False
     sentinel: bool = False
+    dev: bool = False
 
     def lines(self):
         """Return the directives for all nodes: those of flags, then those of --set."""
-        return ["cluster-standalone yes"] * self.standalone + list(self.settings)
+        lines = ["cluster-standalone yes"] * self.standalone
+        if self.dev and not self.refuses_shared_users:
+            lines += ["cluster-shared-users yes", "cluster-autosave-users yes"]
+        return lines + list(self.settings)
+
+    @property
+    def refuses_shared_users(self) -> bool:
+        return self.value_of("cluster-shared-users").lower() == "no" and not self.is_standalone
 
     @property
     def is_standalone(self):
@@ -101,8 +112,8 @@ class Layout:
         """What --set gives it, the last time; "" without."""
         value = ""
         for line in self.settings:
-            name, *words = split_words(line)
-            if name.lower() == directive:
+            name, *words = _words_of(line)
+            if name == directive:
                 value = words[0]
         return value
 
@@ -125,6 +136,12 @@ class Layout:
         if self.is_standalone:
             return 0
         first = int(self.value_of("cluster-client-port") or self.places[0].port + CLUSTER_CLIENT_OFFSET)
+        return first and first + number - 1
+
+    def console_port(self, number: int) -> int:
+        """Return a node's console-port, or 0. --set may name that of the first node, or 0."""
+        usual = self.places[0].port + CONSOLE_OFFSET if self.dev else 0
+        first = int(self.value_of("console-port") or usual)
         return first and first + number - 1
 
     def __str__(self):
@@ -175,7 +192,7 @@ def read(folder: Path) -> Layout | None:
         if not places:
             raise ValueError("no nodes")
         return Layout(places, tuple(map(str, stored["set"])), bool(stored.get("standalone")),
-                      bool(stored.get("sentinel")))
+                      bool(stored.get("sentinel")), bool(stored.get("dev")))
     except (FileNotFoundError, NotADirectoryError):
         return None
     except OSError as error:
@@ -188,7 +205,8 @@ def read(folder: Path) -> Layout | None:
 def write(folder: Path, layout: Layout) -> None:
     nodes = [asdict(place) for place in layout.places]
     text = json.dumps({"format": FORMAT, "nodes": nodes, "set": layout.settings,
-                       "standalone": layout.standalone, "sentinel": layout.sentinel}, indent=2)
+                       "standalone": layout.standalone, "sentinel": layout.sentinel, "dev": layout.dev},
+                      indent=2)
     beside = folder / "cluster.json.new"
     beside.unlink(missing_ok=True)
     # For its owner alone: --set may have given a password.
@@ -216,7 +234,7 @@ def _new(wish):
     dcs = _data_centres(wish) if wish.dc else [DC] * _counted(NODES if wish.nodes is None else wish.nodes)
     weights = _weights(wish, len(dcs)) if wish.weight else ["1"] * len(dcs)
     return Layout(_placed(PORT if wish.port is None else wish.port, dcs, weights), wish.settings,
-                  bool(wish.standalone), bool(wish.sentinel))
+                  bool(wish.standalone), bool(wish.sentinel), bool(wish.dev))
 
 
 def _placed(port, dcs, weights):
@@ -234,9 +252,23 @@ def _again(folder, remembered, wish):
             f"{folder} already holds a cluster made with {remembered}, and its nodes stay as they are: leave "
             "these options out, or only ask for more --nodes; resp-kv cluster leave takes one out"
         )
-    return Layout(places, wish.settings or remembered.settings,
+    dev = remembered.dev if wish.dev is None else wish.dev
+    settings = _merged(remembered.settings, wish.settings) if dev else wish.settings or remembered.settings
+    return Layout(places, settings,
                   remembered.standalone if wish.standalone is None else wish.standalone,
-                  remembered.sentinel if wish.sentinel is None else wish.sentinel)
+                  remembered.sentinel if wish.sentinel is None else wish.sentinel, dev)
+
+
+def _merged(remembered: tuple[str, ...], given: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the given lines, after the remembered ones that are about something else."""
+    subjects = set(map(_subject_of, given))
+    return (*[line for line in remembered if _subject_of(line) not in subjects], *given)
+
+
+def _subject_of(line: str) -> tuple[str, ...]:
+    """Return the directive of a line, with the user that it is about, if any."""
+    name, *words = _words_of(line)
+    return (name, words[0]) if name in ("user", "user-consistency") else (name,)
 
 
 def _grown(places, wish):
@@ -293,21 +325,25 @@ def _check_settings(lines):
     """What the --set lines make; Failure where no node could start with them, before any has started."""
     settings = []
     for line in lines:
-        try:
-            words = split_words(line)
-        except UnbalancedQuotes as error:
-            raise Failure(f"--set '{line}': {error}") from None
-        if len(words) < 2:
-            raise Failure(f"--set '{line}' is not a directive and a value, "
-                          "such as --set 'appendfsync always'")
-        name = words[0].lower()
+        name, *words = _words_of(line)
         if name in OWN:
             raise Failure(f"--set '{line}': resp-kv local gives each node its own {name}")
-        settings.append(Setting(name, tuple(words[1:]), f"--set '{line}'"))
+        settings.append(Setting(name, tuple(words), f"--set '{line}'"))
     try:
         return Config(settings)
     except ConfigurationError as error:
         raise Failure(error) from None
+
+
+def _words_of(line: str) -> list[str]:
+    """Return the directive of a --set line in lower case, and at least one more word. Raises Failure."""
+    try:
+        words = split_words(line)
+    except UnbalancedQuotes as error:
+        raise Failure(f"--set '{line}': {error}") from None
+    if len(words) < 2:
+        raise Failure(f"--set '{line}' is not a directive and a value, such as --set 'appendfsync always'")
+    return [words[0].lower(), *words[1:]]
 
 
 def spread_databases(folder: Path) -> list[int]:

@@ -23,13 +23,13 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.local.layout import secret
 from resp_kv.cli.pidfd import pidfd_open, send_signal
 from resp_kv.cli.signals import how_it_ended
+from resp_kv.shell.host import written
 from resp_kv.shell.sizing.limits import NODE_COUNT_VARIABLE
 
 # -P: what lies in the folder one stands in, such as a source checkout, is not what is installed.
 PROGRAM = (sys.executable, "-P", "-m", "resp_kv", "serve")
 ADDRESS = "127.0.0.1"
 ASK_S = 2.0
-PAGES = ("metrics-port", "console-port")
 
 
 class NodeProcess:
@@ -41,6 +41,7 @@ class NodeProcess:
         self.sentinel_port = layout.sentinel_port(number)
         self.cluster_client_port = layout.cluster_client_port(number)
         self.read_port = layout.read_port(number)
+        self.console_port = layout.console_port(number)
         self.layout = layout
         self.folder = folder
         self.log = folder / "node.log"
@@ -64,8 +65,8 @@ class NodeProcess:
         return has_left(self.folder)
 
     def check_ports(self) -> None:
-        """Failure when another program has one of them. The node does without a port for cluster clients or a
-        read port that nobody has asked for, so that a cluster made by an earlier release still starts."""
+        """Failure when another program has one of them. The node does without a port for cluster clients, a
+        read port or a console that --set has not named, so that an earlier release's cluster still starts."""
         ports = {"port": self.place.port, "bus port": self.place.bus_port}
         if self.sentinel_port:
             ports["Sentinel port"] = self.sentinel_port
@@ -77,6 +78,8 @@ class NodeProcess:
             ports["sentinel-read-port"] = self.read_port
         elif why_unavailable(self.read_port):
             self.read_port = 0
+        if not self.layout.value_of("console-port") and why_unavailable(self.console_port):
+            self.console_port = 0
         for what, port in ports.items():
             if reason := why_unavailable(port):
                 raise Failure(
@@ -128,10 +131,10 @@ class NodeProcess:
 
     def own_pages(self):
         """Ports of which --set names that of the first node."""
-        for name in PAGES:
-            port = int(self.layout.value_of(name) or 0)
-            if port:
-                yield from (f"--{name}", str(port + self.number - 1))
+        if port := int(self.layout.value_of("metrics-port") or 0):
+            yield from ("--metrics-port", str(port + self.number - 1))
+        if self.console_port:
+            yield from ("--console-port", str(self.console_port))
         if self.sentinel_port:
             yield from ("--sentinel-port", str(self.sentinel_port))
         if self.cluster_client_port:
@@ -163,6 +166,14 @@ class NodeProcess:
             self.pid_file.unlink(missing_ok=True)
         return "ended" if status is None else how_it_ended(status)
 
+    def console_url(self) -> str | None:
+        """Return where its process serves the console. One that ran already may have had other settings."""
+        options = dict(itertools.pairwise(map(os.fsdecode, command_line(self.pid))))
+        port = options.get("--console-port", "0")
+        host = options.get("--console-bind", ADDRESS).split()[0].removeprefix("-")
+        host = {"*": ADDRESS, "0.0.0.0": ADDRESS, "::*": "::1", "::": "::1"}.get(host, host)
+        return f"http://{written((host, int(port)))}" if int(port) else None
+
     def last_words(self) -> str:
         """The last line of its log."""
         try:
@@ -186,6 +197,8 @@ class NodeProcess:
         try:
             password = self.layout.value_of("requirepass")
             reply = ask(self.place.port, "PING", password=password)
+            if reply.startswith("-NOAUTH"):        # a client has changed the password, so it tells no more
+                return self._sentinel_lacks()
             if reply != "PONG":
                 return f"answers PING with {reply!r}"
             reply = ask(self.place.port, "CLUSTER", "INFO", password=password)
@@ -235,12 +248,7 @@ class NodeProcess:
         return True
 
     def _is_mine(self, pid):
-        try:
-            with open(f"/proc/{pid}/cmdline", "rb") as file:
-                words = file.read().split(b"\0")
-        except OSError:
-            return False
-        return (b"--dir", os.fsencode(self.data)) in itertools.pairwise(words)
+        return (b"--dir", os.fsencode(self.data)) in itertools.pairwise(command_line(pid))
 
     def _remember(self):
         beside = self.folder / "pid.new"
@@ -262,6 +270,15 @@ class NodeProcess:
         lines = dict(line.partition(":")[::2] for line in reply.splitlines())
         number = lines.get("process_id", "")
         return int(number) if number.isdecimal() and int(number) > 0 else None
+
+
+def command_line(pid: int) -> list[bytes]:
+    """Return the arguments of a process, or none if it has ended."""
+    try:
+        with open(f"/proc/{pid}/cmdline", "rb") as file:
+            return file.read().split(b"\0")
+    except OSError:
+        return []
 
 
 def ask(port, *words, password="", timeout_s=ASK_S):

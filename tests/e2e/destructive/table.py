@@ -70,7 +70,7 @@ DESTRUCTIVE = {
          "test_kill.py::test_kill_twice_while_starting")),
     "local": Row(
         "its list of nodes; --stop ends them",
-        "--nodes --port --dir --dc --weight --set --wait --stop --standalone --sentinel", (),
+        "--nodes --port --dir --dc --weight --set --wait --stop --standalone --sentinel --dev", (),
         (m.make_a_local_cluster_of_a_running_node, m.make_a_local_cluster_among_foreign_files,
          m.stop_a_running_node_as_a_local_cluster),
         ("test_local.py::test_one_dies_comes_back_and_all_stop",)),

@@ -32,6 +32,7 @@ def config_of(text):
      "collection-packed-items"),
     (CLUSTER + "cluster-standalone yes; cluster-client-port 1; cluster-shared-users yes",
      "cluster-client-port"),
+    (CLUSTER + "cluster-autosave-users yes", "cluster-autosave-users"),
     (CLUSTER + "cluster-announce-client-port 1", "cluster-announce-client-port"),
     (CLUSTER + "sloppy-quorum no; sloppy-whole-databases yes", "sloppy-whole-databases"),
     ("tls-cert-file a; tls-key-file-pass b", "tls-cert-file tls-key-file-pass"),
@@ -90,7 +91,9 @@ def test_our_deployments_have_no_such_directive(name):
 
 @pytest.mark.parametrize("standalone", [False, True])
 @pytest.mark.parametrize("sentinel", [False, True])
-def test_a_local_cluster_has_no_such_directive(tmp_path, standalone, sentinel):
-    places = layout.settle(tmp_path, layout.Wish(None, None, None, None, (), standalone, sentinel))
+@pytest.mark.parametrize("dev", [False, True])
+@pytest.mark.parametrize("settings", [(), ("console-port 0", "cluster-shared-users no")])
+def test_a_local_cluster_has_no_such_directive(tmp_path, standalone, sentinel, dev, settings):
+    places = layout.settle(tmp_path, layout.Wish(None, None, None, None, settings, standalone, sentinel, dev))
     arguments = NodeProcess(1, places, tmp_path / "node-1").command()[len(PROGRAM) + 1:]
     assert Config(loader.load(arguments)[1]).warnings() == []

@@ -169,3 +169,33 @@ def test_ports_for_cluster_clients(tmp_path, wish, ports):
     (Wish(sentinel=True, settings=("sentinel-read-port 0",)), [0, 0])])
 def test_nodes_with_a_sentinel_have_a_read_port(tmp_path, wish, ports):
     assert list(map(settle(tmp_path, wish).read_port, (1, 2))) == ports
+
+
+@pytest.mark.parametrize("wish, ports", [
+    (Wish(), [0, 0]), (Wish(dev=True), [14501, 14502]), (Wish(dev=True, port=55533), [63033, 63034]),
+    (Wish(settings=("console-port 6399",)), [6399, 6400]),
+    (Wish(dev=True, settings=("console-port 0",)), [0, 0])])
+def test_console_ports_are_remembered(tmp_path, wish, ports):
+    write(tmp_path, settle(tmp_path, wish))
+    assert list(map(settle(tmp_path, Wish()).console_port, (1, 2))) == ports
+
+
+@pytest.mark.parametrize("distance", [3, 10, 100, 1000, 2000])
+def test_a_console_has_no_other_port_of_its_cluster_or_of_the_next(tmp_path, distance):
+    consoles, others = set(), set()
+    for port in 7001, 7001 + distance:
+        layout = settle(tmp_path, Wish(port=port, sentinel=True, dev=True))
+        for number, place in enumerate(layout.places, 1):
+            consoles.add(layout.console_port(number))
+            others |= {place.port, place.bus_port, layout.sentinel_port(number), layout.read_port(number),
+                       layout.cluster_client_port(number)}
+    assert len(consoles - others) == 6
+
+
+def test_with_dev_a_setting_replaces_only_its_own_directive_or_user(tmp_path):
+    kept(tmp_path, settings=("requirepass word", "hz 20", "user a on", "user b on"))
+    kept(tmp_path, dev=True)
+    kept(tmp_path, settings=("HZ 30", "user a off"))
+    assert read(tmp_path).settings == ("requirepass word", "user b on", "HZ 30", "user a off")
+    assert "is not a directive and a value" in refusal(tmp_path, settings=("user",))
+    assert kept(tmp_path, dev=False, settings=("hz 40",)).lines() == ["hz 40"]

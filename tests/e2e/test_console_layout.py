@@ -63,12 +63,12 @@ def test_the_user_of_the_manual_sees_every_type_of_value(cluster, tab):
 
 def test_the_further_rights_of_the_manual_resolve_a_conflict(cluster, tab):
     ask = cluster[0].client(db=1).execute_command
-    for value in "one", "two":
+    for value in "milk", "eggs":
         ask("KV.SET", "conflict", value, "CONTEXT", "", "EX", 9999)
     assert look_up(tab, "conflict").count("TTL: 9,") == 3          # of the key, and of each version
     ask("ACL SETUSER", "viewer", "+kv.set", "+kv.del", "%W~*")
-    tab.locator("article", has_text="one").get_by_role("button").click()
-    eventually(lambda: ask("KV.GET", "conflict")[1] == [b"one"])
+    tab.locator("article", has_text="milk").get_by_role("button").click()
+    eventually(lambda: ask("KV.GET", "conflict")[1] == [b"milk"])
     ask("ACL SETUSER", "viewer", "reset", *VIEWER.split()[1:])
 
 

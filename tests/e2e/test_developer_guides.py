@@ -102,7 +102,6 @@ def test_levels(guide, local):
             assert local.client(1, db=1).set("report", "3")
     check_reports(local)
     assert Page(console_in(local.restart()), "reports:secret").ask(["PING"]) == (200, [{"value": "PONG"}])
-    local.mend()
     check_reports(local)
 
 

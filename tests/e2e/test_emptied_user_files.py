@@ -68,6 +68,29 @@ def test_all_nodes_start_empty_and_a_save_fills_the_files(tmp_path):
         assert [logins(node) for node in cluster.nodes] == [REVOKED] * 2
 
 
+@pytest.mark.parametrize("steps", ["load old restart", "empty old restart", "empty save old load"])
+def test_the_old_file_revives_nobody_whatever_has_followed_a_save(tmp_path, steps):
+    with Standalone(tmp_path, "", USERS, nodes=1) as cluster:
+        actions = {"empty": lambda: restart_with(cluster, 0, "acl", ""), "restart": cluster[0].restart,
+                   "old": lambda: (cluster[0].folder / "acl").write_text(USERS),
+                   "save": lambda: cluster.admin(0).acl_save(), "load": lambda: cluster.admin(0).acl_load()}
+        actions["empty"]()
+        revoke(cluster.admin(0))
+        for step in "save", *steps.split():
+            actions[step]()
+            assert logins(cluster[0]) == REVOKED, step
+
+
+def test_an_edit_deletes_a_user_although_the_old_content_remains(tmp_path):
+    with Standalone(tmp_path, "", DEFAULT + USERS, nodes=1) as cluster:
+        restart_with(cluster, 0, "acl", "")
+        admin = cluster.admin(0)
+        admin.execute_command("ACL SETUSER bob on >b")
+        assert admin.acl_save() and logins(cluster[0]) == EVERYBODY | {"bob:b"}
+        (cluster[0].folder / "acl").write_text(DEFAULT + USERS)
+        assert admin.acl_load() and logins(cluster[0]) == EVERYBODY
+
+
 def test_acl_load_refuses_an_empty_file_and_takes_one_with_default_alone(tmp_path):
     with Standalone(tmp_path, "", DEFAULT + USERS, nodes=1) as cluster:
         node, admin = cluster[0], cluster.admin(0)

@@ -7,6 +7,7 @@ node moves forward in these cases:
     a suspend      counts as soon as a confirmed member, or a majority, shows the new time. The node asks all
                    members, and its clients wait. After WAKE_MS it counts anyway, unless a majority shows the
                    old time: the length of a suspend comes from a hardware clock, which can be wrong too.
+                   So the node then stamps nothing until a majority agrees, as after a start.
     a shared step  counts when a majority of system clocks is there, and has not been set for STEADY_MS. Once
                    one confirmed member has moved, the others follow it without waiting for their own minute.
 
@@ -159,7 +160,12 @@ class ClockJumps:
         """Nobody has confirmed the suspend in time. The Timekeeper may still find a majority elsewhere."""
         if not self.is_waking or self.steady_ms < WAKE_MS // 2:        # a later jump has its own timer
             return
-        self.end_waking(0 if self.keeper.is_majority(self.showing(self.clock.now_ms)) else self.sleep_ms)
+        if self.keeper.is_majority(self.showing(self.clock.now_ms)):
+            self.end_waking(0)
+        else:
+            self.end_waking(self.sleep_ms)
+            self.keeper.distrust()
+            self.clock.agreed = False
         for member, report in self.reports().items():
             self.pass_on(member, report)
         self.on_change()

@@ -109,6 +109,10 @@ cdef class Timekeeper:
         """Somebody who knows says that the time that this node goes by is right."""
         self.agreed = True
 
+    def distrust(self):
+        """The time has moved without a witness, so a majority has to agree again."""
+        self.agreed = False
+
     def shown(self, monotonic_ms):
         """What the clock of each member shows now, as far as it was heard lately; None: it was not."""
         return [entry[0] + monotonic_ms if entry is not None and self.is_fresh(entry, monotonic_ms) else None

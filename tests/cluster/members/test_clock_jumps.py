@@ -156,6 +156,7 @@ def test_a_suspend_that_nobody_confirms(others_ms, ahead_ms):
     assert node.jumps.is_waking
     node.wait(WAKE_MS)
     assert not node.jumps.is_waking and node.ahead_ms == ahead_ms
+    assert node.keeper.agreed == bool(others_ms)
 
 
 def test_rounding_makes_no_suspend_of_a_step():

@@ -15,6 +15,7 @@ from tests.e2e.server import eventually, read_reply_line, read_to_end
 from tests.resp_kv.rig import encode
 
 SCRIPT = "for i = 1, 300000 do end return redis.call('incr', KEYS[1])"      # longer than a client's share
+SLOW_SCRIPT = "for i = 1, 4e7 do end return redis.call('incr', KEYS[1])"    # longer than a part of a batch
 
 
 def reset(sock):
@@ -121,3 +122,22 @@ def test_wait_ends_the_connection(cluster):
     cluster.mend()
     eventually(lambda: dropped_by(client) == before + 1)
     assert client.get("a") == b"1"
+
+
+@pytest.mark.parametrize("leave", [close, reset])
+def test_slow_scripts_that_have_gone_to_their_leader_are_dropped_too(cluster, leave):
+    client = cluster[0].client(db=1)
+    eventually(lambda: accepted(partial(client.set, "n", 0)))
+    before, count = dropped_by(client), 80                 # they fit into one batch
+    leave(send(cluster[0].socket, 1, encode("EVAL", SLOW_SCRIPT, 1, "n") * count))
+    eventually(lambda: dropped_by(client) > before)
+    assert int(eventually(lambda: accepted(partial(client.get, "n")))) + dropped_by(client) - before == count
+
+
+def test_slow_scripts_of_a_client_that_stays_all_run_in_order(cluster):
+    client = cluster[0].client(db=1)
+    eventually(lambda: accepted(partial(client.set, "n", 0)))
+    pipeline = client.pipeline(transaction=False)
+    for _ in range(3):
+        pipeline.eval(SLOW_SCRIPT, 1, "n").incr("n")
+    assert pipeline.execute() == [1, 2, 3, 4, 5, 6]

@@ -11,8 +11,9 @@ A batch expects to find its keys at hand, so it reads none ahead, and in a whole
 that it writes. If it has to wait for one after all, it asks for all that it names, and runs again. Without
 the read lease, a batch with a script asks for those before its first run.
 
-In a whole database a batch may end early, because its replies or its writes have become long. Its sender then
-sends the rest. Any other batch is refused instead, and its sender divides it.
+In a whole database a batch may end early, because its replies, its writes or its run have become long. Its
+sender then sends the rest, unless their client has left too long ago. Any other batch is refused if it is too
+large, and its sender divides it.
 """
 
 from cluster.atomic.execution cimport Execution
@@ -24,13 +25,13 @@ from cluster.storage.database cimport Database
 from cluster.storage.store cimport PREFETCH_MAX, Span
 from cluster.versions.parcels cimport reserve
 from cpython.bytes cimport PyBytes_FromStringAndSize
-from libc.stdint cimport int64_t, uint8_t, uint32_t
+from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.stdlib cimport free
 from libc.string cimport memcmp, memcpy
 from resp_kv.commands.call cimport MUST_WAIT, SHORT_REPLY_BYTES, check_written
 from resp_kv.commands.hot_keys.counter cimport KeyCounter
 from resp_kv.commands.index cimport CommandIndex
-from resp_kv.commands.row cimport BLIND, BY_SHA, CONDITIONAL, KEYLESS, ONE_KEY, SCRIPT
+from resp_kv.commands.row cimport BLIND, BY_SHA, CONDITIONAL, KEYLESS, ONE_KEY, QUICK, SCRIPT
 from resp_kv.node.traffic cimport WRITES_OBSERVED
 from resp_kv.resp.encoding cimport write_command
 from resp_kv.resp.numbers cimport parse_integer
@@ -56,6 +57,7 @@ cdef enum:
     REPLY_BYTES_MAX = 8 << 20          # of a batch that cannot
     PART_WRITTEN_BYTES = 512 << 10     # the same two limits for what it writes
     WRITTEN_BYTES_MAX = 8 << 20
+    PART_MS = 100                      # after which a batch ends early
     RUNS_MAX = 16                      # each run repeats all commands before the one that had to read more
     SHORT_KEY_BYTES = 122              # longer ones are not prefetched
 
@@ -89,6 +91,7 @@ cdef class BatchJob(Job):
         cdef ReplyBuffer out = ReplyBuffer.__new__(ReplyBuffer)
         cdef Py_ssize_t at = 0, answered = 0, prefetched = 0, checked_bytes = 0, written_bytes, before
         cdef const Line* line
+        cdef uint64_t end_ms = clock_ms(view) + PART_MS if self.count > 1 and self.is_whole() else 0
         if self.count > 1 and (<Execution>(<View>view).execution).runs > RUNS_MAX:
             raise StoreError(READS_TOO_OFTEN)
         out.resp3, context.reply, context.may_wait = self.resp == 3, out, False
@@ -115,6 +118,8 @@ cdef class BatchJob(Job):
             (<View>view).has_run_script = context.instant.scripts != 0
             if self.wakeups is not None:
                 self.wakeups.after_command()
+            if end_ms and not is_quick(line) and clock_ms(view) > end_ms:
+                break
         if answered < self.count:
             context.report.add(UNDONE, [])
         return Encoded(array_of(answered, out))
@@ -442,6 +447,15 @@ cdef int check_keyless(Command row) except -1:
     if not may_go_without_keys(row):
         raise CommandError(refusal(f"ERR '{row.name}' is not run for another node"))
     return 0
+
+
+cdef inline uint64_t clock_ms(view) except? 0:
+    return (<Execution>(<View>view).execution).coordinator.env.steady_ms()
+
+
+cdef inline bint is_quick(const Line* line) noexcept:
+    """Return whether a line is a command that never takes long. One that begins a transaction is not."""
+    return line.row != NULL and (<Command>line.row).traits & QUICK != 0
 
 
 cdef bint is_read(const Line* line) except -1:

@@ -53,6 +53,7 @@ from resp_kv.routing.pipeline.failures import commands_in, count_failures
 
 log = logging.getLogger(__name__)
 NOT_TRIED = refusal("TIMEOUT earlier commands of this connection have waited too long for their replicas")
+cdef bytes UNREAD_REPLY = b"$-1\r\n"                  # for a connection that discards its replies
 cdef bytes MULTI_LINE = b"*2\r\n$5\r\nmulti\r\n"       # how the first line of a transaction begins
 
 # A batch takes other clients up to half of the first two limits, so that a pipeline is seldom cut in two.
@@ -319,20 +320,37 @@ cdef class Batch:
         if self.later_parts:
             part = self.later_parts.popleft()
             part.later_parts = self.later_parts
-            self.roster.env.call_later(0, part.launch_when_read)       # reads may end without any wait
+            # Reads may end without any wait. The replies so far show whether a client that has left reads.
+            self.roster.env.call_later(UNSENT_LOOK_MS if part.first_client().left_ms else 0,
+                                       part.launch_when_read)
         self.later_parts = None
         return 0
 
     def launch_when_read(self):
         """A client that does not read its replies gets no more of them."""
         cdef Pipeline pipeline = (<PendingReply>self.replies[0]).pipeline
-        if pipeline.closed or has_room_for_replies(pipeline):
+        client = self.first_client()
+        if client.is_reset and client.is_long_gone(self.roster.env.monotonic_ms):
+            self.drop()
+        elif pipeline.closed or has_room_for_replies(pipeline):
             self.launch()
         else:
             for pending in self.replies:
                 (<PendingReply>pending).end_turn()
             self.pass_turn()
             self.roster.env.call_later(UNSENT_LOOK_MS, self.launch_when_read)
+
+    cdef int drop(self) except -1:
+        """End the commands of a client that left too long ago (dispatch/departure.pxd), and count them."""
+        cdef PendingReply pending
+        self.router.node.stats.dropped_commands += sum(map(len, commands_in(self.whole_text())))
+        self.pass_turn()
+        for pending in self.replies:
+            pending.resolve(UNREAD_REPLY)
+        return 0
+
+    cdef object first_client(self):
+        return self.clients[(<PendingReply>self.replies[0]).pipeline]
 
     cdef bint is_whole(self) except -1:
         return is_in_whole(first_of((<PendingReply>self.replies[0]).keys))

@@ -627,7 +627,7 @@ cdef class Driver(Links):
         for i in range(epoll_wait(self.epoll_fd, events, room, 0)):
             if events[i].events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR):
                 connection = self.connections.get(events[i].data.fd)
-                if connection is not None and connection.waiting:
+                if connection is not None and (connection.waiting or connection.replies.count):
                     self.note_hang_up(connection, events[i].events)
         self.watched_ns = now_ns
         return 0

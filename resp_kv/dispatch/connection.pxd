@@ -29,6 +29,7 @@ cdef class Connection(Session):
     cdef bint ended                # all that the client has sent is read; it is still run
     cdef public uint64_t left_ms   # monotonic time at which the client left, or 0: see departure.pxd
     cdef readonly bint is_reset    # no reply can reach the client any more
+    cdef bint is_followed          # more input has come with the command that runs now
     cdef Atomicity atomicity
     cdef public object stream      # driver: its Stream; None without a socket
     cdef Meter meter               # None without metrics-port

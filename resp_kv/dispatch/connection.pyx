@@ -198,7 +198,8 @@ cdef class Connection(Session):
                     break
                 if self.parser.parse(text + at, count - at) == INCOMPLETE:
                     break
-                if at >= foreseen and at + self.parser.used < count:
+                self.is_followed = at + self.parser.used < count
+                if at >= foreseen and self.is_followed:
                     foreseen = prefetch_pipeline(self.keyspace, self.pipeline, text + at, text + count) - text
                 self.argv, self.argc = self.parser.argv, self.parser.argc
                 if self.argc == 0:
@@ -687,6 +688,11 @@ cdef class Connection(Session):
     def is_long_gone(self, uint64_t now_ms):
         """Return whether its client has left, too long before this monotonic time: see departure.pxd."""
         return is_long_gone(self, now_ms)
+
+    def may_skip_attempt(self):
+        """Return whether its blocking command may wait without having tried its keys. If the client then
+        leaves, the command ends the connection even though it has an element, so nothing must follow it."""
+        return not (self.left_ms or self.is_followed)
 
     def note_blocked(self):
         """The first attempt of its blocking command has found nothing. A client that has left takes no

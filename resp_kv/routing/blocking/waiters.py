@@ -99,7 +99,7 @@ class BlockedClients:
         blocked = waiter.blocked = BlockedClient(self, client, command, args)
         blocked.timeout_ms = timeout_ms
         group = self.by_signature.get(signature_of(blocked))
-        if group is not None and not client.left_ms and group.may_skip_pop(timeout_ms):
+        if group is not None and client.may_skip_attempt() and group.may_skip_pop(timeout_ms):
             blocked.skipped_pop, blocked.is_new = True, False
             group.add(blocked, {})
         else:

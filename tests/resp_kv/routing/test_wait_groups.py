@@ -91,6 +91,16 @@ def test_a_later_write_of_another_type_leaves_it_waiting(nodes):
     assert nodes.clients[0].pipeline("DEL q", "RPUSH q 1") == [1, 1] and heard(client) == [[b"q", b"1"]]
 
 
+def test_a_command_that_others_follow_tries_its_keys(nodes):
+    """Otherwise they would be dropped if its client left now, even though there is an element."""
+    idle_workers(nodes, 1, ["q"])
+    waiting = nodes[1].rig.node.waiting
+    for behind, is_tried in (b"", False), (b"INCR n\r\n", True):
+        client = nodes.new_client(1)
+        client.raw(b"BRPOP q 0\r\n" + behind, go=False)
+        assert waiting.is_first_attempt(client.connection) == is_tried
+
+
 def test_a_short_wait_asks_the_coordinator(nodes):
     idle_workers(nodes, 1, ["q"])
     client = nodes.new_client(1)

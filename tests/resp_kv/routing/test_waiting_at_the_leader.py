@@ -394,3 +394,13 @@ def test_damaged_messages_are_refused(nodes, status, member, body):
     header = {"status": status, "member": member, "actor": 1, "request": 1}
     with pytest.raises(BadFrame):
         nodes[0].blocked.receive(1, "Q", header, stored_key(0, b"q"), body)
+
+
+def test_a_command_that_others_follow_is_attempted(nodes):
+    """Otherwise they would be dropped if its client left now, even though there is an element."""
+    block(nodes, 1, "BLPOP q 0")
+    waiting = nodes[1].rig.node.waiting
+    for behind, is_attempted in (b"", False), (b"INCR n\r\n", True):
+        client = connect(nodes, 1)
+        client.raw(b"BLPOP q 0\r\n" + behind, go=False)
+        assert waiting.is_first_attempt(client.connection) == is_attempted

@@ -97,7 +97,7 @@ class LeaderWait:
                 memo := origin.node.waiting.memo(self.client)):
             self.args = with_ids(self.args, list(map(ids.shown, memo)))
         hint = origin.hints.get(self.signature)
-        if hint is None or self.client.left_ms:    # only an attempt shows whether the command blocks
+        if hint is None or not self.client.may_skip_attempt():
             self.go_on()
             return
         hint.is_used, self.leader, self.sends, self.phase = True, hint.leader, 1, Phase.WAITING

@@ -458,22 +458,18 @@ cdef class Execution(Proposer):
 
     def lock_at_once(self, key):
         """False: somebody else has it, or it lies elsewhere."""
-        if not self.keys or not self.is_in_scope(key) or not self.locks.acquire({key: None}):
-            return False
-        self.keys[key] = None
-        return True
+        return bool(self.keys) and self.is_in_scope(key) and self.locks.acquire_more(self.keys, [key])
 
     def lock_more(self, touched):
         """Lock what it has come to, as far as that lies together with what it has. False: it has lost all,
         and begins anew when nobody else uses any of it. A run reads this node's keys without their locks, so
         this must precede every wait."""
-        cdef dict more = {key: None for key in touched if key not in self.keys and self.is_in_scope(key)}
-        if not more or self.locks.acquire(more):
-            self.keys.update(more)
+        cdef list more = [key for key in touched if key not in self.keys and self.is_in_scope(key)]
+        if not more or self.locks.acquire_more(self.keys, more):
             return True
         self.unlock()
         del self.locks.running[self]
-        self.keys.update(more)
+        self.keys.update(dict.fromkeys(more))
         self.forget_read()
         self.start()
         return False

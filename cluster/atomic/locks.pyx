@@ -25,7 +25,7 @@ from cluster.branches import reached
 WAITERS_MAX = 10_000
 PASSES_MAX = 2
 OVERDUE_LOOK_MS = 100
-LOOKED_UP_KEYS_MAX = 1000
+cdef Py_ssize_t LOOKED_UP_KEYS_MAX = 1000
 
 
 cdef class Waiter:
@@ -49,7 +49,8 @@ cdef class Locks:
     """Keys in use, and who waits for them. An Execution gets all its keys or none.
 
     Most executions release their keys before the next one asks. So the keys that were acquired last are
-    entered in `queues` only when somebody else does."""
+    entered in `queues` only when somebody else does. If they are many, they stay apart until somebody waits.
+    The keys of one execution are either all in `queues`, or all in `latest`."""
 
     def __init__(self, env, shared_reads=None):
         self.env, self.shared_reads = env, shared_reads
@@ -69,12 +70,32 @@ cdef class Locks:
 
     cpdef bint acquire(self, dict keys) except -1:
         """Lock all keys, or return False if one of them is in use."""
-        self.enter_latest()
+        if self.latest is not None:
+            if len(self.latest) > LOOKED_UP_KEYS_MAX >= len(keys) and not self.waiting:
+                return acquire_beside_latest(self, keys)
+            self.enter_latest()
         if self.queues:
             for key in keys:
                 if key in self.queues:
                     return False
         self.latest = keys
+        return True
+
+    def acquire_more(self, dict keys, list more):
+        """Lock more keys and add them to `keys`, which are locked. Return False if one of them is in use."""
+        if keys is not self.latest:
+            self.enter_latest()
+        for key in more if self.queues else ():
+            if key in self.queues:
+                return False
+        if keys is not self.latest and len(more) > len(keys) and not self.waiting:
+            for key in keys:
+                del self.queues[key]
+            self.latest = keys
+        for key in more:
+            keys[key] = None
+            if keys is not self.latest:
+                self.queues[key] = None
         return True
 
     cpdef bint acquire_for(self, execution, dict keys) except -1:
@@ -210,13 +231,13 @@ cdef class Locks:
         if keys is self.latest:
             self.latest = None
             return 0
-        self.enter_latest()
         if not self.are_held(keys):
             self.env.halt("a key is unlocked that is not locked")
         if not self.waiting:
             for key in keys:
                 del self.queues[key]
             return 0
+        self.enter_latest()
         self.hand_on(keys)
         return 0
 
@@ -288,3 +309,11 @@ cdef class Locks:
     def release_reserved(self, Waiter waiter):
         if waiter.reserved:
             self.hand_on(waiter.take_reserved())
+
+
+cdef bint acquire_beside_latest(Locks locks, dict keys) except -1:
+    for key in keys:
+        if key in locks.queues or key in locks.latest:
+            return False
+    PyDict_Update(locks.queues, keys)
+    return True

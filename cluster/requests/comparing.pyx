@@ -25,7 +25,7 @@ from cluster.quorum.plan cimport Plan, readable
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request, Sink
 from cluster.storage.replica cimport Replica
-from cluster.storage.store cimport FOUND, PENDING
+from cluster.storage.store cimport FOUND, PENDING, PREFETCH_MAX, Span
 from cluster.versions.fields cimport fold, text_digest
 from cluster.versions.row cimport Row, newest_in
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
@@ -142,10 +142,12 @@ cdef class Comparison(Course):
         """Return the keys whose records are the same on enough replicas, and the others."""
         cdef Plan plan = self.request.plan
         cdef list equal = [], others = [], answers = list(self.digests.items())
-        cdef bytes own = self.digests[plan.mine], digests
+        cdef bytes own = self.digests[plan.mine], digests, key
         cdef uint32_t agreeing
         cdef Py_ssize_t at
         cdef int position
+        for key in self.keys if self.leases.wanted else ():
+            self.leases.marks.prefetch(key, len(key))
         for at, key in enumerate(self.keys):
             agreeing = 0
             for position, digests in answers:
@@ -217,9 +219,26 @@ cdef class DigestReader:
         self.cold, self.digests = list(range(len(keys))), bytearray(DIGEST_BYTES * len(keys))
 
     def read(self):
-        self.cold = [at for at in self.cold if not self.take_digest(at)]
+        cdef list places = self.cold
+        cdef Py_ssize_t i
+        self.cold = []
+        for i in range(len(places)):
+            if i % PREFETCH_MAX == 0:
+                self.prefetch(places[i:i + PREFETCH_MAX])
+            if not self.take_digest(places[i]):
+                self.cold.append(places[i])
         if not (self.cold and self.awaits_disk()):
             self.then(bytes(self.digests))
+
+    cdef int prefetch(self, list places) except -1:
+        cdef Span[PREFETCH_MAX] spans
+        cdef bytes key
+        cdef int i
+        for i in range(len(places)):
+            key = self.keys[places[i]]
+            spans[i] = Span(key, len(key))
+        self.replica.store.prefetch(spans, len(places))
+        return 0
 
     cdef bint take_digest(self, Py_ssize_t at) except -1:
         """Return False if the record has to be loaded first."""

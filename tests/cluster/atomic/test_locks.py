@@ -68,10 +68,38 @@ def test_waiters_hear_once_of_many_distant_turns(locks, monkeypatch):
 
 
 def test_keys_that_were_acquired_in_two_steps_are_released_together(locks):
-    keys, more = {"a": None}, {"b": None}
-    assert locks.acquire(keys) and locks.acquire(more)
-    locks.release(keys | more)
-    assert locks.acquire({"a": None, "b": None}) and not locks.acquire(more)
+    keys = {"a": None}
+    assert locks.acquire(keys) and locks.acquire_more(keys, ["b"])
+    locks.release(keys)
+    assert locks.acquire({"a": None, "b": None}) and not locks.acquire({"b": None})
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_thousands_of_keys_exclude_others_like_a_few(locks, seed):
+    def draw_keys():
+        first = chance.randrange(6000)
+        return range(first, first + chance.choice([1, 1, 3, 1500]))
+
+    chance, commands = random.Random(seed), []
+    for _ in range(100):
+        holders = [command for command in commands if command.is_locked]
+        used = {key for holder in holders for key in holder.keys}
+        assert len(used) == sum(len(holder.keys) for holder in holders)
+        keys, step, is_anybody_waiting = draw_keys(), chance.random(), locks.waiting != 0
+        if step < 0.3 or not holders:
+            commands.append(Command(locks, keys))
+            assert is_anybody_waiting or commands[-1].is_locked == used.isdisjoint(keys)
+        elif step < 0.6:
+            holder = chance.choice(holders)
+            more = [key for key in keys if key not in holder.keys]
+            is_locked = locks.acquire_more(holder.keys, more)
+            assert is_anybody_waiting or is_locked == used.isdisjoint(more)
+            assert all((key in holder.keys) == is_locked for key in more)
+        else:
+            chance.choice(holders).end()
+    while holders := [command for command in commands if command.is_locked]:
+        holders[0].end()
+    assert not locks.held and not locks.waiting
 
 
 def test_who_waits_goes_in_order(locks):

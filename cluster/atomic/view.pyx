@@ -524,6 +524,8 @@ cdef class View:
         """A stored key is to be read anew, if the next run asks for it."""
         self.states.pop(key, None)
         self.wanted.pop(key, None)
+        if self.dropped is not None and self.dropped.get(key) is COMPARED:
+            del self.dropped[key]
         if self.read_staged:
             self.read_staged.discard(key)
         if self.used is not None:

@@ -197,3 +197,10 @@ def test_walks_load_on_the_spot_and_leave_things_as_they_were(view, rig):
     keys = KeyspaceView(view, local)
     assert (keys.page(5, 7), keys.size()) == ((0, [b"a"]), 3)
     assert calls == [(5, 7, True), True] and not shared.synchronous
+
+
+def test_a_forgotten_key_no_longer_counts_as_compared(view):
+    view.take_compared([stored(b"a"), stored(b"b")])
+    view.forget(stored(b"a"))
+    view.forget_read()
+    assert view.unread == [stored(b"b")]

@@ -865,6 +865,7 @@ cdef int guess_record(View view, bytes key, Row* row) except -1:
     if answer == FOUND and (
             is_held(row) or (is_head(row) and is_spread(row)) or not view.clock.believes(newest_in(row))):
         return PENDING
+    view.note_use(key)
     view.wanted[key] = True
     return answer
 

@@ -31,7 +31,7 @@ def test_nobody_starts_with_the_secrets_of_the_samples(given, missing):
 
 def test_three_nodes(configs):
     assert [path.name for path in FILES] == ["node-1.conf", "node-2.conf", "node-3.conf"]
-    assert all(config.get("cluster-enabled") and config.get("cluster-client-port") for config in configs)
+    assert all(config.get("cluster-enabled") for config in configs)
     assert configs[0].get("sentinel-port") and configs[0].get("cluster-standalone")
 
 

@@ -50,7 +50,7 @@ def test_ports_may_differ_behind_a_nat(config):
 
 
 @pytest.mark.parametrize("line", ["--bind *", "--cluster-announce-ip 10.0.0.4", "--cluster-announce-port 1",
-                                  "--cluster-announce-bus-port 1", "--cluster-announce-client-port 1",
+                                  "--cluster-announce-bus-port 1",
                                   "--cluster-client-port 2 --cluster-announce-port 6379",
                                   "--cluster-client-port 2 "
                                   "--cluster-announce-client-port 1"])

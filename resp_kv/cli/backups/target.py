@@ -21,7 +21,8 @@ import secrets
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from resp_kv.cli.backups.location import BUCKET_PROTOCOLS, location_of
+from resp_kv.cli.backups.location import BUCKET_PROTOCOLS, location_of, may_be_cut
+from resp_kv.cli.connecting.urls import PERCENT_ENCODING
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import shell_word
 from resp_kv.cli.url_passwords import without_passwords
@@ -74,22 +75,33 @@ def lineage_of(cluster_id: str | None) -> str:
     return (cluster_id or "")[-LINEAGE_DIGITS:]
 
 
+def open_location(location: str, attempts: list[dict[str, Any]]) -> Any:
+    """Return fsspec's file system and root, with the first options that work. Raises what the last raise."""
+    import fsspec
+
+    for options in attempts[:-1]:
+        with contextlib.suppress(Exception):
+            return fsspec.url_to_fs(location, use_listings_cache=False, **options)
+    return fsspec.url_to_fs(location, use_listings_cache=False, **attempts[-1])
+
+
 class Target:
     """Whatever goes wrong with the place is a Failure. `url` is without its password."""
 
     def __init__(self, url):
-        location, options = location_of(url)
+        location, attempts = location_of(url)
         self.given, url = url, without_passwords(url, [url])
         scheme, colon, rest = url.partition(":")
         if colon and scheme in BUCKET_PROTOCOLS and not rest.startswith(("//", ":")):
             raise Failure(f"{url} is not a valid backup destination: write {scheme}://BUCKET/FOLDER")
         try:
-            import fsspec
-            self.files, self.root = fsspec.url_to_fs(location, use_listings_cache=False, **options)
+            self.files, self.root = open_location(location, attempts)
         except ImportError as error:
             raise Failure(f"{url} needs another package: {error}") from None
         except (ValueError, OSError) as error:
             raise Failure(f"{url} is not a valid backup destination: {self.cause_of(error)}") from None
+        except Exception as error:         # each store has its own, such as for a refused login
+            raise Failure(f"cannot use {url}: {self.cause_of(error)}") from None
         self.url, protocol = url, self.files.protocol
         self.in_bucket = (protocol if isinstance(protocol, str) else protocol[0]) in BUCKET_PROTOCOLS
         if self.in_bucket:
@@ -122,6 +134,8 @@ class Target:
             raise Failure(f"cannot use {self.url}: {self.cause_of(error)}") from None
 
     def cause_of(self, error: Exception) -> str:
+        if may_be_cut(self.given):
+            return f"{type(error).__name__}. {PERCENT_ENCODING}"
         return without_passwords(str(error), [self.given])
 
     # -- backups ------------------------------------------------------------------------------

@@ -107,13 +107,45 @@ def test_a_login_without_a_scheme(run, line):
     assert "HOST:PORT" in run(line.split())
 
 
-def test_a_backup_server_gets_the_decoded_password(monkeypatch):
-    calls = []
-    for name in "connect", "login":
-        monkeypatch.setattr(ftplib.FTP, name, lambda _, *words, **__: calls.append(words[:2]))
-    target = Target("simplecache::ftp://user:a%2Fb@c@host:1/folder%40here")
-    assert calls == [("host", 1), ("user", "a/b@c")] and target.root == "/folder@here"
-    assert target.url == "simplecache::ftp://***@host:1/folder%40here"
+@pytest.fixture
+def ftp(monkeypatch):
+    """Stands for a server at host:1, which takes `password` and notes the `tried` ones."""
+    server = SimpleNamespace(password="word", tried=[])
+
+    def connect(_, host, port, **__):
+        if (host, port) != ("host", 1):
+            raise ConnectionRefusedError(f"{host}:{port} does not answer")
+
+    def login(_, user, password, *__):
+        server.tried.append(password)
+        if (user, password) != ("user", server.password):
+            raise ftplib.error_perm("530 Authentication failed")
+
+    monkeypatch.setattr(ftplib.FTP, "connect", connect)
+    monkeypatch.setattr(ftplib.FTP, "login", login)
+    monkeypatch.setattr("fsspec.AbstractFileSystem.cachable", False)
+    return server
+
+
+@pytest.mark.parametrize("tried", [["a%2Fb@c"], ["a%2Fb@c", "a/b@c"]])
+@pytest.mark.parametrize("front", ["", "simplecache::"])
+def test_a_backup_server_gets_the_password_as_written_and_then_decoded(ftp, front, tried):
+    ftp.password = tried[-1]
+    target = Target(f"{front}ftp://user:a%2Fb@c@host:1/folder")
+    assert ftp.tried == tried and target.url == f"{front}ftp://***@host:1/folder"
+
+
+@pytest.mark.parametrize("folder", ["/me@home/shop", "/me%40home", "/a#b"])
+def test_the_folder_of_a_backup_is_taken_as_written(ftp, folder):
+    assert Target(f"ftp://user:word@host:1{folder}").root == folder
+
+
+@pytest.mark.parametrize(("url", "cause"), [
+    ("ftp://user:Qx7@host:1/folder", "530"), ("ftp://user:4711/Zk9@host/folder", "percent-encoding"),
+    ("ftp://user:Qx7@Zk9/4711@host/folder", "percent-encoding"),
+    ("ftp://user:Qx7/Zk9@host/folder", "percent-encoding")])
+def test_a_failed_login_to_a_backup_server(ftp, run, url, cause):
+    assert cause in run(["backup", url, "--list"])
 
 
 def test_ps_shows_none_of_it():

@@ -19,6 +19,7 @@ from cluster.placement.databases import COUNT as DATABASE_COUNT
 from resp_kv.config import budgets, foreign, loader, paths, rewrite, sentinel_file, user_lines
 from resp_kv.config.contradictions import contradictions
 from resp_kv.config.directives import DIRECTIVES
+from resp_kv.config.founding import PROMISING, overruled
 from resp_kv.config.kinds import FilePath, Folder, OrAuto, Overruled, WithoutEffect
 from resp_kv.config.loader import ArgumentError, ConfigurationError, Setting
 from resp_kv.config.needs import lack_in
@@ -47,6 +48,7 @@ class Config:
         self._defaults = _defaults()
         self._values = dict(self._defaults)
         self._subscribers = {}
+        self._of_cluster = {}        # what the topology has in place of the directives of founding.py
         self._unused = {}            # directives of Redis without a meaning here: name -> text
         if isinstance(settings, dict):
             settings = [Setting(name, (str(text),), name) for name, text in settings.items()]
@@ -96,15 +98,16 @@ class Config:
 
     def without_effect(self, processes=1) -> dict[str, str]:
         """Return {directive: reason} of those that differ from their default, and whose needs are not met
-        (needs.py). Several `processes` are a cluster."""
+        (needs.py) or that the cluster overrules (founding.py). Several `processes` are a cluster."""
         values = self._values | {"cluster-enabled": self._values["cluster-enabled"] or processes > 1}
         implied = "cluster-whole-databases" if values["cluster-standalone"] else None
+        stated = self.sources.keys() & self._of_cluster.keys() & PROMISING
         return {name: lack for name, row in DIRECTIVES.items()
-                if self._values[name] != self._defaults[name] and name != implied
-                and (lack := lack_in(values, row.needs))}
+                if (self._values[name] != self._defaults[name] or name in stated) and name != implied
+                and (lack := lack_in(values, row.needs) or overruled(name, values, self._of_cluster))}
 
     def warnings(self, processes=1) -> list[str]:
-        """Return a sentence for each reason of `without_effect`. None has a value or a semicolon."""
+        """Return a sentence for each reason of `without_effect`. None has a secret or a semicolon."""
         names = {}
         for name, lack in self.without_effect(processes).items():
             names.setdefault(lack, []).append(name)
@@ -178,6 +181,16 @@ class Config:
             self._apply(dict.fromkeys([*before, *self._resize()]))
             raise
         self._unused.update(unused)
+        self._log_warnings(warned)
+
+    def note_cluster(self, values) -> None:
+        """Take what the cluster has in place of the directives of founding.py."""
+        if values != self._of_cluster:
+            warned = self.warnings()
+            self._of_cluster = values
+            self._log_warnings(warned)
+
+    def _log_warnings(self, warned):
         for warning in self.warnings():
             if warning not in warned:
                 log.warning("%s", warning)

@@ -54,7 +54,8 @@ def test_each_directive_is_obeyed_or_said_to_be_accepted():
 
 
 CLUSTER_MODULES = ("shell/cluster/", "shell/shipping/", "member/", "routing/")
-NO_READERS = ("cli/", "config/contradictions.py", "config/directives.py", "config/needs.py")
+NO_READERS = ("cli/", "config/contradictions.py", "config/directives.py", "config/founding.py",
+              "config/needs.py")
 # Modules of a single node that name a directive of clusters, and why it still has no effect there.
 ONLY_PASSED_ON = {
     "commands/cluster/cluster.py": "KV.NODES shows the labels",

@@ -305,6 +305,11 @@ class ClusterShell(Events):
         self.holdings.note(document, self.membership.index)
         withdraw_if_staying(self.directory, self.told, document, self.membership.index)
         self.tell(document)
+        self.config.note_cluster({
+            "replication-factor": document.replication, "cluster-partitions": document.partitions,
+            "cluster-whole-databases": whole_in(document.databases),
+            "cluster-version": document.cluster_version,
+            "node-weight": document.members[self.membership.index].weight})
 
     def on_promise(self):
         self.loop.call_soon(self.environment.as_turn, self.peers.close_older)

@@ -132,3 +132,13 @@ def test_a_node_with_seeds_that_is_no_member_is_advised_and_stays_healthy(make_n
     node.client().config_set("tls-ciphers", "HIGH")
     report = json.loads(run("status", "--json", "--at", f"127.0.0.1:{node.port}")[1])
     assert report["healthy"] and "tls-ciphers has no effect" in str(report["recommendations"])
+
+
+def test_a_replication_factor_that_the_cluster_does_not_have(tmp_path):
+    with LocalCluster(tmp_path, "--nodes", "2", "--set", "replication-factor 2",
+                      "--set", "cluster-partitions 8") as cluster:
+        at = f"127.0.0.1:{cluster.port}"
+        assert "has no effect" not in doctor(cluster.port)[1]
+        assert run("cluster", "replication", "1", "--watch", "--at", at)[0] == 0
+        eventually(lambda: run("status", "--at", at)[0] == 0)
+        assert "replication-factor has no effect" in doctor(cluster.port)[1]

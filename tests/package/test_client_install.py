@@ -102,3 +102,9 @@ def test_from_a_git_url(tmp_path, url):
     environment = Environment(tmp_path / "environment")
     environment.pip("install", "--no-compile", f"git+{repository.as_uri()}#subdirectory=resp_kv/client")
     check_client_alone(environment, url)
+
+
+def test_the_licence_is_a_copy():
+    """`python -m build` goes through a source archive, and refuses one with a link that leads out of it."""
+    licence = ROOT / "resp_kv/client/LICENSE"
+    assert not licence.is_symlink() and licence.read_bytes() == (ROOT / "LICENSE").read_bytes()

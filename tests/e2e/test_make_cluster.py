@@ -37,7 +37,8 @@ def test_the_settings_of_a_folder_win_and_are_remembered(tmp_path):
         return cluster.client(1, password="word").info("cluster")["shared_users"]
 
     cluster = MakeCluster(tmp_path, nodes=1)
-    with LocalCluster(tmp_path, "--nodes", "1", "--set", "requirepass word", nodes=1) as plain:
+    with LocalCluster(tmp_path, "--nodes", "1", "--set", "requirepass word", "--set", "cluster-partitions 16",
+                      nodes=1) as plain:
         assert console_in(plain.runs[0].before) is None
         assert plain.client(1, password="word").info("cluster")["shared_users"] == "no"
         cluster.port = plain.port

@@ -22,7 +22,7 @@ from pathlib import Path
 from cluster.placement.copies import shortage
 from cluster.placement.databases import is_whole
 from cluster.placement.document import DOCUMENT_FILE, DocumentError, from_json
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.failure import Failure, UsageFailure
 from resp_kv.cli.output import shell_word
 from resp_kv.config.config import Config
 from resp_kv.config.kinds import Copies, Weight
@@ -240,8 +240,8 @@ def _new(wish):
 def _placed(port, dcs, weights):
     port_max = 65_535 - BUS_OFFSET - len(dcs) + 1
     if not 1 <= port <= port_max:
-        raise Failure(f"--port {port} is out of range for {len(dcs)} nodes: it must be 1 to {port_max}, "
-                      f"since the bus ports are {BUS_OFFSET} higher")
+        raise UsageFailure(f"--port {port} is out of range for {len(dcs)} nodes: it must be 1 to {port_max}, "
+                           f"since the bus ports are {BUS_OFFSET} higher")
     return tuple([Place(port + i, dc, weight) for i, (dc, weight) in enumerate(zip(dcs, weights))])
 
 
@@ -290,21 +290,21 @@ def _data_centres(wish):
     for part in wish.dc.split(","):
         match = _DC.fullmatch(part.strip())
         if match is None:
-            raise Failure(f"--dc {wish.dc}: '{part.strip()}' is not NAME:NUMBER; "
-                          "write the number of nodes of each data centre, such as --dc a:3,b:2")
+            raise UsageFailure(f"--dc {wish.dc}: '{part.strip()}' is not NAME:NUMBER; "
+                               "write the number of nodes of each data centre, such as --dc a:3,b:2")
         if match[1] in dcs:
-            raise Failure(f"--dc {wish.dc}: {match[1]} is there twice")
+            raise UsageFailure(f"--dc {wish.dc}: {match[1]} is there twice")
         dcs += [match[1]] * _counted(int(match[2]))
     if wish.nodes not in (None, len(dcs)):
-        raise Failure(f"--dc {wish.dc} makes {len(dcs)} nodes, but --nodes is {wish.nodes}: "
-                      "leave --nodes out, or make them agree")
+        raise UsageFailure(f"--dc {wish.dc} makes {len(dcs)} nodes, but --nodes is {wish.nodes}: "
+                           "leave --nodes out, or make them agree")
     _counted(len(dcs))
     return dcs
 
 
 def _counted(nodes):
     if not 1 <= nodes <= NODES_MAX:
-        raise Failure(f"{nodes} nodes on one machine: it must be 1 to {NODES_MAX}")
+        raise UsageFailure(f"{nodes} nodes on one machine: it must be 1 to {NODES_MAX}")
     return nodes
 
 
@@ -312,13 +312,13 @@ def _weights(wish, nodes):
     """One canonical text of a weight for each node."""
     words = wish.weight.split(",")
     if len(words) != nodes:
-        raise Failure(f"--weight {wish.weight} is {len(words)} weights for {nodes} nodes: "
-                      "give one for each, such as --weight 1,1,2")
+        raise UsageFailure(f"--weight {wish.weight} is {len(words)} weights for {nodes} nodes: "
+                           "give one for each, such as --weight 1,1,2")
     kind = Weight()
     try:
         return [kind.show(kind.parse_word(word.strip())) for word in words]
     except ValueError as error:
-        raise Failure(f"--weight {wish.weight}: {error}") from None
+        raise UsageFailure(f"--weight {wish.weight}: {error}") from None
 
 
 def _check_settings(lines):
@@ -327,12 +327,12 @@ def _check_settings(lines):
     for line in lines:
         name, *words = _words_of(line)
         if name in OWN:
-            raise Failure(f"--set '{line}': resp-kv local gives each node its own {name}")
+            raise UsageFailure(f"--set '{line}': resp-kv local gives each node its own {name}")
         settings.append(Setting(name, tuple(words), f"--set '{line}'"))
     try:
         return Config(settings)
     except ConfigurationError as error:
-        raise Failure(error) from None
+        raise UsageFailure(error) from None
 
 
 def _words_of(line: str) -> list[str]:
@@ -340,9 +340,10 @@ def _words_of(line: str) -> list[str]:
     try:
         words = split_words(line)
     except UnbalancedQuotes as error:
-        raise Failure(f"--set '{line}': {error}") from None
+        raise UsageFailure(f"--set '{line}': {error}") from None
     if len(words) < 2:
-        raise Failure(f"--set '{line}' is not a directive and a value, such as --set 'appendfsync always'")
+        raise UsageFailure(
+            f"--set '{line}' is not a directive and a value, such as --set 'appendfsync always'")
     return [words[0].lower(), *words[1:]]
 
 
@@ -370,4 +371,4 @@ def _check_copies(copies, places):
     """Failure where data centres that are to have copies have too few nodes: no cluster would be founded."""
     complaint = shortage([(place.dc, place.port) for place in places], copies)
     if complaint and isinstance(copies, dict):
-        raise Failure(f"--set 'replication-factor {Copies().show(copies)}': {complaint}")
+        raise UsageFailure(f"--set 'replication-factor {Copies().show(copies)}': {complaint}")

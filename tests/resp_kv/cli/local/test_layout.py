@@ -7,10 +7,10 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.local.layout import Layout, Place, Wish, read, settle, write
 
 
-def refusal(folder, **wish):
+def refusal(folder, exit_code=1, **wish):
     with pytest.raises(Failure) as caught:
         settle(folder, Wish(**wish))
-    assert "\n" not in str(caught.value)
+    assert "\n" not in str(caught.value) and caught.value.exit_code == exit_code
     return str(caught.value)
 
 
@@ -78,7 +78,7 @@ def test_weights(tmp_path):
     ],
 )
 def test_refused(tmp_path, wish, told):
-    assert told in refusal(tmp_path, **wish)
+    assert told in refusal(tmp_path, 64, **wish)
 
 
 def test_what_may_be_asked_again(tmp_path):
@@ -197,5 +197,5 @@ def test_with_dev_a_setting_replaces_only_its_own_directive_or_user(tmp_path):
     kept(tmp_path, dev=True)
     kept(tmp_path, settings=("HZ 30", "user a off"))
     assert read(tmp_path).settings == ("requirepass word", "user b on", "HZ 30", "user a off")
-    assert "is not a directive and a value" in refusal(tmp_path, settings=("user",))
+    assert "is not a directive and a value" in refusal(tmp_path, 64, settings=("user",))
     assert kept(tmp_path, dev=False, settings=("hz 40",)).lines() == ["hz 40"]

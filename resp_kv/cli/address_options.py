@@ -26,8 +26,8 @@ def repeated_address(values: list[str]) -> list[str]:
 
 
 def address_list(value: str) -> str:
-    """Check addresses that are separated by commas. There may be none."""
-    return value and ",".join(repeated_address(value.split(",")))
+    """Check addresses that are separated by commas. There may be none, and spaces or spare commas."""
+    return ",".join(repeated_address(value.replace(",", " ").split()))
 
 
 def member_name(value: str) -> str:

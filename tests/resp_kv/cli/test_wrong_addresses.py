@@ -4,7 +4,7 @@ import pytest
 from typer.main import get_command
 from typer.testing import CliRunner
 
-from resp_kv.cli.address_options import is_address
+from resp_kv.cli.address_options import address_list, is_address
 from resp_kv.cli.app import app
 
 
@@ -34,6 +34,7 @@ def test_a_malformed_address_is_a_usage_error(line):
 
 
 def test_the_forms_of_an_address():
+    assert address_list("a:1, b:2,") == "a:1,b:2" and address_list("") == ""
     assert all(map(is_address, ["localhost:1", ":6379", "[::1]:6379", "::1:6379", "kv-0.kv_x.:65535"]))
     assert not any(map(is_address, ["", "localhost", "6379x", "a:", "a:0", "a:65536", "a:-1", "a:1:2",
                                     "a b:1", "a..b:1", "a:1,b:2", "user@a:1", "[::1]"]))

@@ -11,7 +11,6 @@ from resp_kv.cli.connecting.tls_ports import split_address
 from resp_kv.cli.failure import Failure
 
 HOST_NAME = re.compile(r"([\w-]{1,63}\.)*[\w-]{1,63}\.?")
-NODE_ID = re.compile(r"[0-9a-f]+")
 FORM = "write the address as HOST:PORT, such as 127.0.0.1:6379"
 
 
@@ -31,8 +30,10 @@ def address_list(value: str) -> str:
 
 
 def member_name(value: str) -> str:
-    """Check an address or a node's id. It may be left out."""
-    return value if not value or NODE_ID.fullmatch(value.lower()) else one_address(value)
+    """Refuse a login in place of an address or a node's id, since the error for an unknown node quotes it."""
+    if "@" in value:
+        raise typer.BadParameter(FORM)
+    return value
 
 
 def is_address(value: str) -> bool:

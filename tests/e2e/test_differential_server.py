@@ -25,7 +25,7 @@ NEW_INFO_FIELDS = set(
     "acl_access_denied_key acl_access_denied_channel pubsub_clients watching_clients total_watched_keys "
     "allocator_muzzy mem_overhead_db_hashtable_rehashing evicted_scripts expired_subkeys listener0 "
     "client_query_buffer_limit_disconnections client_output_buffer_limit_disconnections".split())
-OWN_INFO_FIELDS = {"memory_limit", "memory_limit_source", "memory_warnings"}
+OWN_INFO_FIELDS = {"memory_limit", "memory_limit_source", "memory_warnings", "dropped_commands"}
 NEW_MEMORY_FIELDS = {b"overhead.db.hashtable.lut", b"overhead.db.hashtable.rehashing",
                      b"db.dict.rehashing.count", b"allocator.muzzy"}
 # Only there while Redis's append-only file is on, as ours always is.

@@ -35,6 +35,7 @@ from tests.upgrade.releases import BEFORE, checkout_of
 pytestmark = pytest.mark.slow
 READY = "ready to accept"
 FEW_PARTITIONS = ("--cluster-partitions", "16")
+CLUSTER_CLIENTS = "cluster-client-port 7379"               # has no effect in the standalone mode
 
 
 @pytest.fixture
@@ -133,7 +134,8 @@ def test_production(guide, produce):
 
 @pytest.mark.parametrize("standalone", ["no", pytest.param("yes", marks=pytest.mark.long)])
 def test_security(guide, produce, standalone):
-    cluster = produce(*FEW_PARTITIONS, "--cluster-standalone", standalone)
+    cluster = produce(*FEW_PARTITIONS, "--cluster-standalone", standalone,
+                      without=[CLUSTER_CLIENTS] * (standalone == "yes"))
     guide.names["/etc/resp-kv"] = folder = cluster.nodes[1].folder
     guide.run_script("make-cert")
     guide.run_the_rest()
@@ -194,7 +196,7 @@ def test_migrate(guide, produce, make_node, tmp_path):
 
     spread = make_node("--cluster-enabled", "yes", *FEW_PARTITIONS, "--user", "mover on >word ~* &* +@all")
     eventually(lambda: READY in spread.log)
-    standalone = produce(*FEW_PARTITIONS, "--cluster-standalone", "yes")
+    standalone = produce(*FEW_PARTITIONS, "--cluster-standalone", "yes", without=[CLUSTER_CLIENTS])
     os.environ.update(OLD=f"redis://mover:word@{at(spread)}", NEW=standalone.url())
     import_twice(guide, spread.client(), standalone.client())
     assert standalone.client().rename("late", "another slot")

@@ -6,7 +6,7 @@ import os
 import pytest
 import redis
 
-from tests.e2e.differential.episodes import Episode, keys_of, name_of
+from tests.e2e.differential.episodes import Blocking, Episode, keys_of, name_of
 from tests.e2e.differential.other_commands import Fetched
 from tests.e2e.following.harness import assert_same, real, three_nodes, url, wait_for_replica
 from tests.e2e.moving_in.sources import EVERYWHERE, SERVERS, SINCE_REDIS_7_4, YEAR_2100_MS
@@ -31,7 +31,8 @@ def send_episode(link, episode, *, is_cluster):
 def is_followed(words, episode, is_cluster):
     upper = [word.upper() for word in words]
     is_spread = is_cluster and not episode.setting.is_whole
-    return not (name_of(words) in NOT_SENT or (is_cluster and b"SWAPDB" in upper)
+    return not (isinstance(words, Blocking) or name_of(words) in NOT_SENT
+                or (is_cluster and b"SWAPDB" in upper)
                 or (is_spread and b"SORT" in upper and b"STORE" in upper)
                 or any(len(key) > 60_000 for key in keys_of(words))
                 or any(word.startswith(BEYOND_OUR_LIMITS) for word in words))

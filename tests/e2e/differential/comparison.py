@@ -16,6 +16,7 @@ from tests.e2e.differential.episodes import (
     unwrapped,
 )
 from tests.e2e.differential.events import (
+    as_if_purged,
     first_difference,
     first_differing_event,
     keys_born_expired,
@@ -126,7 +127,8 @@ class Comparison:
         commands = [unwrapped(words) for words, _ in answers[0]]
         if born_expired := [key for words in commands for key in keys_born_expired(words)]:
             self.reference.look_up(born_expired, DATABASES)
-        events = self.events(bool(ending or born_expired))
+        is_of_field = ending is not None and ending.command[0] == b"HEXISTS"
+        events = self.events(bool(ending or born_expired), is_of_field)
         expected = [self.seen(words, reply, self.reference, links[0]) for words, reply in answers[0]]
         for server, link, own in zip(self.servers[1:], links[1:], answers[1:]):
             for (words, reply), (_, right_reply), right in zip(own, answers[0], expected):
@@ -171,11 +173,12 @@ class Comparison:
                 pairs.append((blocking, server.second.reply()))
         return answers
 
-    def events(self, has_expiry):
+    def events(self, has_expiry, is_of_field=False):
         """Return the events of the last step, for each server. Those of an expiry come in their own time."""
         listeners = [server.listener for server in self.servers if server.listener is not None]
         if listeners and has_expiry:
             expected = listeners[0].heard_after_expiry(0)
+            expected = as_if_purged(expected) if is_of_field else expected
             events = [expected, *[one.heard_after_expiry(len(expected)) for one in listeners[1:]]]
         else:
             events = [one.heard() for one in listeners]

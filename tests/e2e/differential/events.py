@@ -73,6 +73,16 @@ def without_misses(events):
     return [event for event in events if event.name != b"keymiss"]
 
 
+def as_if_purged(events):
+    """Return the events of a field's expiry as Redis gives them when its own purge removes the field. If a
+    lookup comes first and finds the last field of a hash expired, Redis leaves out `hexpired`."""
+    if any(event.name == b"hexpired" for event in events):
+        return events
+    deletions = [event for event in events if event.name == b"del"]
+    others = [event for event in events if event.name != b"del"]
+    return [*others, *[event._replace(name=b"hexpired") for event in deletions], *deletions]
+
+
 def first_difference(expected, found, server, has_open_order):
     """Return the two sequences of events that differ first, or None. A single node keeps the order of all its
     events, a whole database that of its own, and a spread database that of each key. Only the last is

@@ -1,4 +1,4 @@
-"""Deliberate flaws in the server's transactions across slots, after those of tests/model/across/flaws.py.
+"""Deliberate flaws in the server's transactions across slots.
 
 The steps at the leaders are compiled. So a flaw replaces Python code around them, or changes what a round
 sends or hears.

@@ -9,7 +9,8 @@ only if `document.cluster_version` has reached that. A node reads everything up 
 because the members learn of a new document one after the other. Decision 0048 has the reasons.
 """
 
-OLDEST = 1                     # that this release can share a cluster in
+FIRST = 1                      # the oldest whose folders open; documents that name no version have it
+OLDEST = 4                     # that a node speaks: that of the release before
 NEWEST = 5                     # with which new clusters begin
 
 # What waits for version 2 (release 0.3.0). docs/upgrading.md has the list for operators.

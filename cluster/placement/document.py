@@ -32,7 +32,7 @@ from mmh3 import hash64
 
 from cluster.placement.assignment import AT_REST, FILLED, Assignment, at_rest
 from cluster.placement.claim import claim
-from cluster.placement.cluster_version import NEWEST, OLDEST
+from cluster.placement.cluster_version import FIRST, NEWEST
 from cluster.placement.copies import machines_of, shortage
 from cluster.placement.databases import SPREAD, check_databases
 from cluster.placement.errors import DocumentError, need
@@ -54,7 +54,6 @@ from cluster.placement.voters import VOTERS_MAX, choose_voters
 __all__ = ["Document", "DocumentError", "Member", "check_member", "found", "from_json", "from_wire", "is_id"]
 
 FORMAT, FORMAT_WITH_DATABASES, FORMAT_WITH_VERSION = 2, 3, 4
-FIRST_CLUSTER_VERSION = 1      # of the documents that name none
 DOCUMENT_FILE = "cluster.json"
 EPOCH_MAX = (1 << 32) - 1
 REPLICATION_MAX = 100
@@ -75,14 +74,14 @@ class Document:
     assignments: tuple       # an Assignment for each partition
     target: tuple            # member numbers, for each partition
     databases: tuple = SPREAD          # the physical number of each
-    cluster_version: int = FIRST_CLUSTER_VERSION
+    cluster_version: int = FIRST
 
     @cached_property
     def json(self):
         """Bytes; equal documents have equal bytes."""
         databases = {"format": FORMAT} if self.databases == SPREAD else {
             "format": FORMAT_WITH_DATABASES, "databases": self.databases}
-        version = {} if self.cluster_version == FIRST_CLUSTER_VERSION else {
+        version = {} if self.cluster_version == FIRST else {
             "format": FORMAT_WITH_VERSION, "cluster_version": self.cluster_version}
         return json.dumps(databases | version | {
             "epoch": self.epoch, "cluster_id": self.cluster_id, "partitions": self.partitions,
@@ -248,7 +247,7 @@ def document_in(fields):
         members=tuple([Member(**row) for row in rows]), standings=standings,
         voters=tuple([(number, disk) for number, disk in fields["voters"]]), assignments=assignments,
         target=target, databases=tuple(fields.get("databases", SPREAD)),
-        cluster_version=fields.get("cluster_version", FIRST_CLUSTER_VERSION))
+        cluster_version=fields.get("cluster_version", FIRST))
 
 
 def placements_in(rows, wishes):
@@ -273,8 +272,8 @@ def checked(document):
     """The same document, if every part of it is what it should be."""
     need(is_number(document.epoch, 1, EPOCH_MAX), "epoch")
     need(is_id(document.cluster_id), "cluster_id")
-    need(is_number(document.cluster_version, OLDEST, NEWEST),
-         f"this release knows the cluster versions {OLDEST} to {NEWEST}")
+    need(is_number(document.cluster_version, FIRST, NEWEST),
+         f"this release knows the cluster versions {FIRST} to {NEWEST}")
     need(is_number(document.partitions, 1, SLOTS) and not document.partitions & (document.partitions - 1),
          f"partitions must be a power of two, 1 to {SLOTS}")
     need(type(document.distinct_servers) is bool, "distinct_servers")

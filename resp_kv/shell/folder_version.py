@@ -17,7 +17,7 @@ from resp_kv.shell.durable_file import read_file
 def promised_version(directory: str) -> int:
     """Return the version that the node has promised (cluster/topology/upgrade.py). Raises OSError."""
     text = (read_file(os.path.join(directory, PROMISE_FILE)) or b"").strip()
-    return int(text) if text.isdigit() and len(text) < 5 else cluster_version.OLDEST
+    return int(text) if text.isdigit() and len(text) < 5 else cluster_version.FIRST
 
 
 def too_new(directory: str) -> str:
@@ -38,4 +38,4 @@ def document_version(directory: str) -> int:
     try:
         return int(json.loads(read_file(os.path.join(directory, DOCUMENT_FILE)) or b"")["cluster_version"])
     except (ValueError, KeyError, TypeError, OverflowError, RecursionError):
-        return cluster_version.OLDEST
+        return cluster_version.FIRST

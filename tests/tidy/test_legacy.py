@@ -9,7 +9,7 @@ from cluster.placement.cluster_version import NEWEST, OLDEST
 from tests.tidy.test_arrows import OURS, ROOT, imports_of, sources
 
 GATES = {name: value for name, value in vars(cluster_version).items()
-         if name.isupper() and name not in ("OLDEST", "NEWEST")}
+         if name.isupper() and name not in ("FIRST", "OLDEST", "NEWEST")}
 CODE = [path.relative_to(ROOT) for path in sources(*OURS)]
 CURRENT = [path for path in CODE if "legacy" not in path.with_suffix("").parts]
 LEGACY = [path for path in CODE if path.stem == "legacy" or path.parts[-2:] == ("legacy", "__init__.py")]

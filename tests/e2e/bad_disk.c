@@ -48,7 +48,8 @@ static struct control *control;
     if (!found) found = dlsym(RTLD_NEXT, #name); \
     (__typeof__(&name))found; })
 
-__attribute__((constructor)) static void map_control(void) {
+/* A process that forking.py has forked calls this again. */
+__attribute__((constructor)) void begin_process(void) {
     const char *path = getenv("BAD_DISK_CONTROL");
     int fd = path ? open(path, O_RDWR | O_CLOEXEC) : -1;
     if (fd < 0) return;

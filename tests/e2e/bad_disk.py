@@ -25,6 +25,7 @@ from pathlib import Path
 
 import pytest
 
+SOURCE = Path(__file__).with_suffix(".c").read_text()
 OPERATIONS = ("read", "cached read", "write", "sync")
 NUMBERS = ("error", "delay_ms", "hangs", "first", "behind", "hits")
 
@@ -89,14 +90,14 @@ class OnBadDisks:
 
 
 @cache
-def library():
-    """Build the library, once for each process. Skips the test without a compiler."""
+def library(source=SOURCE):
+    """Build a library for LD_PRELOAD, once for each process. Skips the test without a compiler."""
     compiler = shutil.which("cc")
     if compiler is None:
-        pytest.skip("no C compiler for the preloaded bad disk (apt-get install build-essential)")
-    folder = Path(tempfile.mkdtemp(prefix="resp-kv-bad-disk-"))
+        pytest.skip("no C compiler for a preloaded library (apt-get install build-essential)")
+    folder = Path(tempfile.mkdtemp(prefix="resp-kv-preloaded-"))
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
-    path = folder / "bad_disk.so"
+    path = folder / "library.so"
     subprocess.run([compiler, "-shared", "-fPIC", "-O1", "-U_FORTIFY_SOURCE", "-Wl,-z,now", "-o", path,
-                    Path(__file__).with_suffix(".c"), "-ldl"], check=True)
+                    "-x", "c", "-", "-ldl"], input=source, text=True, check=True)
     return path

@@ -129,7 +129,8 @@ class Cluster:
 
     def is_settled(self, client, state):
         try:
-            if client.cluster("INFO")["cluster_state"] != state:
+            shown = accepted(lambda: client.cluster("INFO")) or client.info("cluster")     # if standalone
+            if shown.get("cluster_state") != state:
                 return False
             return reached_by(client) >= {node.port for node in self.running()}
         except redis.RedisError:

@@ -11,7 +11,7 @@ import tempfile
 import pytest
 
 from tests.e2e.certificates import make_certificates, tls_options
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.server import Node
 from tests.e2e.two_servers import free_port
 
@@ -22,6 +22,7 @@ PACKAGES = {"redis-cli": "redis-tools", "redis-benchmark": "redis-tools", "node"
 if os.environ.pop("PYTHONDONTWRITEBYTECODE", None):
     os.environ["PYTHONPYCACHEPREFIX"] = f"{tempfile.gettempdir()}/resp-kv-bytecode-{os.getuid()}"
 STARTED_ANEW = ("test_process.py", "test_processes.py", "test_larger_than_memory.py")
+ABOUT_FOUNDING = ("test_founding.py", "test_seed_names.py")
 PATIENT = ("--read-request-timeout", "60000", "--write-request-timeout", "60000")
 
 
@@ -30,6 +31,7 @@ def forking(request):
     """Nodes are forked (forking.py), unless the process itself or its memory is what is tested."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(Node, "may_fork", request.path.name not in STARTED_ANEW)
+        patch.setattr(Node, "may_hurry", request.path.name not in ABOUT_FOUNDING)
         yield
 
 
@@ -119,7 +121,7 @@ def redis_benchmark():
 @pytest.fixture(scope="module")
 def shared_cluster(tmp_path_factory):
     """Three nodes, shared by the tests of one module; patient, for machines that are busy."""
-    with Cluster(tmp_path_factory.mktemp("cluster"), *PATIENT) as cluster:
+    with Cluster(tmp_path_factory.mktemp("cluster"), *PATIENT, *FEW_PARTITIONS) as cluster:
         yield cluster
 
 

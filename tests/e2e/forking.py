@@ -3,6 +3,9 @@
 The tests start it hundreds of times, and imports are most of what a start costs. A forked one is a process of
 its own that runs the program's `main`, with its own arguments, environment and output. Only its parent can
 collect its exit status, so `ForkedProcess.poll` asks that parent.
+
+A library in LD_PRELOAD cannot be added to a running process, so it gets a parent of its own. Each child calls
+the library's `begin_process`, which reads that child's environment.
 """
 
 import atexit
@@ -28,14 +31,16 @@ PRELOADED = {"server": ("resp_kv.cli.serving", "resp_kv.shell.server", "resp_kv.
                        "resp_kv.cli.backups.taking", "resp_kv.cli.transfer.exporting",
                        "resp_kv.cli.transfer.follow.command", "resp_kv.cli.transfer.importing",
                        "rich.console", "rich.progress", "rich.table")}
+READ_AT_START = ("LD_PRELOAD", "PYTHONMALLOC")
 LOCK = threading.Lock()
 CLONE_NEWNET = 0x40000000
 
 
-def run(*words, timeout=120):
-    """Return the CompletedProcess of `resp-kv WORDS`, with its output as text."""
+def run(*words, timeout=120, **how):
+    """Return the CompletedProcess of `resp-kv WORDS`, with its output as text. `how`: see ForkedProcess."""
+    words = [os.fsdecode(word) if isinstance(word, bytes) else str(word) for word in words]
     with tempfile.NamedTemporaryFile("r") as output, tempfile.NamedTemporaryFile("r") as errors:
-        process = ForkedProcess([*PROGRAM, *map(str, words)], output.name, errors.name)
+        process = ForkedProcess([*PROGRAM, *words], output.name, errors.name, **how)
         try:
             return subprocess.CompletedProcess(
                 process.args, process.wait(timeout), output.read(), errors.read())
@@ -45,14 +50,17 @@ def run(*words, timeout=120):
 
 class ForkedProcess:
     """What the tests use of a subprocess.Popen. `command` begins with PROGRAM. What it prints is appended to
-    the files `output` and `errors`. It runs in the network `namespace` of this name, if one is given."""
+    the files `output` and `errors`. It runs in the network `namespace` of this name, if one is given.
+    A node that `is_new` has never been a member, and may hurry with its founding."""
 
-    def __init__(self, command, output, errors, namespace=None):
+    def __init__(self, command, output, errors, namespace=None, *, env=None, cwd=ROOT, is_new=False):
         self.args, self.returncode = command, None
-        self.kind = "server" if command[len(PROGRAM)] == "serve" else "tools"
-        self.pid = ask(self.kind, {"command": command, "environment": dict(os.environ),
+        environment = dict(env or os.environ)
+        kind = "server" if command[len(PROGRAM)] == "serve" else "tools"
+        self.kind = kind, *[environment.get(name, "") for name in READ_AT_START]
+        self.pid = ask(self.kind, {"command": command, "environment": environment, "folder": str(cwd),
                                    "output": os.path.abspath(output), "errors": os.path.abspath(errors),
-                                   "namespace": namespace})
+                                   "namespace": namespace, "is_new": is_new})
 
     def poll(self):
         if self.returncode is None:
@@ -77,8 +85,9 @@ class ForkedProcess:
 
 
 @cache
-def parent(kind):
+def parent(kind, *values):
     process = subprocess.Popen([sys.executable, "-m", __spec__.name, kind], cwd=ROOT, text=True,
+                               env=os.environ | dict(zip(READ_AT_START, values)),
                                stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     atexit.register(process.communicate)
     return process
@@ -86,8 +95,8 @@ def parent(kind):
 
 def ask(kind, question):
     with LOCK:
-        print(json.dumps(question), file=parent(kind).stdin, flush=True)
-        return json.loads(parent(kind).stdout.readline())
+        print(json.dumps(question), file=parent(*kind).stdin, flush=True)
+        return json.loads(parent(*kind).stdout.readline())
 
 
 def answer_questions():
@@ -116,7 +125,20 @@ def enter_namespace(name):
             raise OSError(ctypes.get_errno(), f"cannot enter the network namespace {name}")
 
 
-def become_program(command, environment, namespace, output, errors):
+def hurry_founding():
+    """A node listens for members that know its address before it founds, and founders meet once a second.
+    Without that listening, and with a meeting at each tick, a founding takes less than half the time."""
+    def tick(self, now):
+        if self.document is None:
+            self.next_period = now
+        usual_tick(self, now)
+
+    import_module("resp_kv.shell.cluster.callers").LISTEN_S = 0
+    membership = import_module("cluster.members.membership").Membership
+    usual_tick, membership.tick = membership.tick, tick
+
+
+def become_program(command, environment, folder, namespace, output, errors, is_new):
     for number, (path, mode) in enumerate([(os.devnull, "rb"), (output, "ab"), (errors, "ab")]):
         with open(path, mode) as file:
             os.dup2(file.fileno(), number)
@@ -124,6 +146,11 @@ def become_program(command, environment, namespace, output, errors):
         enter_namespace(namespace)
     os.environ.clear()
     os.environ.update(environment)
+    os.chdir(folder)
+    if begin_process := getattr(ctypes.CDLL(None), "begin_process", None):
+        begin_process()
+    if is_new:
+        hurry_founding()
     sys.orig_argv, sys.argv = command, command[len(PROGRAM) - 1:]
     import_module("resp_kv.__main__").main()
 

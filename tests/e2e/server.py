@@ -31,6 +31,7 @@ class Node:
 
     module = "resp_kv"
     may_fork = False           # see forking.py, and conftest.py
+    may_hurry = True           # at its first start, if it is forked: see `is_new` there
     may_halt = False           # see tests/invariants.py
     database = 0               # that new clients and links select
 
@@ -65,8 +66,9 @@ class Node:
         command = list(map(os.fspath, self.command(*options)))
         namespace, program = split_namespace(command)
         with open(self.log_file, "ab") as output:
-            if self.may_fork and not popen and program[:len(PROGRAM)] == PROGRAM:
-                self.process = ForkedProcess(program, self.log_file, self.log_file, namespace)
+            if self.may_fork and popen.keys() <= {"env"} and program[:len(PROGRAM)] == PROGRAM:
+                self.process = ForkedProcess(program, self.log_file, self.log_file, namespace,
+                                             is_new=self.may_hurry and self.process is None, **popen)
             else:
                 self.process = subprocess.Popen(command, stdout=output, stderr=output, cwd=ROOT, **popen)
         if wait:

@@ -1,11 +1,9 @@
 """A small library in front of libc shifts CLOCK_REALTIME and CLOCK_BOOTTIME by what stands in a file."""
 
 import os
-import shutil
 import struct
-import subprocess
 
-import pytest
+from tests.e2e.bad_disk import library
 
 SHIFTED = r"""
 #define _GNU_SOURCE
@@ -17,7 +15,9 @@ SHIFTED = r"""
 #include <time.h>
 static volatile int64_t *shift_ms;
 static int (*real)(clockid_t, struct timespec *);
-__attribute__((constructor)) static void begin(void) {
+__attribute__((constructor)) void begin_process(void) {
+    if (!getenv("CLOCK_SHIFT"))
+        return;
     int file = open(getenv("CLOCK_SHIFT"), O_RDONLY);
     shift_ms = mmap(0, 16, PROT_READ, MAP_SHARED, file, 0);
 }
@@ -38,14 +38,9 @@ class Clock:
     """The system clock of the processes that are started with `environment`."""
 
     def __init__(self, folder):
-        compiler = shutil.which("cc")
-        if compiler is None:
-            pytest.skip("no C compiler for the preloaded clock (apt-get install build-essential)")
-        source, library, self.file = folder / "clock.c", folder / "clock.so", folder / "shift"
-        source.write_text(SHIFTED)
-        subprocess.run([compiler, "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
+        self.file = folder / "shift"
         self.file.write_bytes(bytes(16))
-        self.environment = {**os.environ, "LD_PRELOAD": str(library), "CLOCK_SHIFT": str(self.file)}
+        self.environment = {**os.environ, "LD_PRELOAD": str(library(SHIFTED)), "CLOCK_SHIFT": str(self.file)}
 
     def shift(self, ms, slept_ms=0):
         """`slept_ms` is the part of the shift that looks like a suspend."""

@@ -33,16 +33,7 @@ from cluster.members.detector import DOWN
 from cluster.members.founding import Settings
 from cluster.members.timekeeper import Timekeeper
 from cluster.mending.mender import Mender
-from cluster.placement.cluster_version import (
-    CENTRE_RELAY,
-    EXPIRY_MARKERS,
-    INVENTORIES,
-    OLDEST,
-    OMITTED_BODIES,
-    ONE_LOG_ACROSS_CENTRES,
-    PATCHES,
-    QUOTED_ENTRIES,
-)
+from cluster.placement.cluster_version import OLDEST
 from cluster.placement.document import DOCUMENT_FILE
 from cluster.placement.member import GONE
 from cluster.quorum import levels
@@ -196,22 +187,15 @@ class ClusterNode(membership.Events):
             self.membership.generation == 1 and not self.membership.founding.has_data)
         self.coordinator.leases.use_document(document)
         self.coordinator.leases.bypasses.note_unknown_levels()
-        self.coordinator.roster.orders_centres = document.cluster_version >= ONE_LOG_ACROSS_CENTRES
         self.coordinator.use_members(list(document.members), me, actor, plans)
         self.coordinator.affinity.use_members(list(document.present))
         gone = [member for member, standing in enumerate(document.standings) if standing.state == GONE]
         self.hints.use_members(count, gone)
-        self.replica.indexes.allow_inventories(document.cluster_version >= INVENTORIES)
-        self.shipping.cluster_version = document.cluster_version
-        self.coordinator.env.store.allow_patches(document.cluster_version >= PATCHES)
-        self.coordinator.env.store.allow_quotations(document.cluster_version >= QUOTED_ENTRIES)
-        self.coordinator.roster.centre_relay.sender.is_allowed = document.cluster_version >= CENTRE_RELAY
         self.repairer.use_plans(plans, document.assignments, document.dead)
         self.mender.on_loss()
         self.repairer.transfers.use_document(document, me)
         self.logs.use_plans(plans, self.repairer.marks.lost)
         self.logs.seen_window.use_document(document)
-        self.logs.omit_bodies(document.cluster_version >= OMITTED_BODIES)
         self.suspect_start.begin()
         self.moves.use_document(document, me)
         self.standings.use_members(list(document.present))
@@ -314,8 +298,7 @@ class ClusterNode(membership.Events):
 
     def marker_time(self) -> Reading:
         """Return the time by which expired strings shrink to markers. Any thread may ask."""
-        is_allowed = self.told is not None and self.told.cluster_version >= EXPIRY_MARKERS
-        return self.certain_time.reading if is_allowed else Reading()
+        return Reading() if self.told is None else self.certain_time.reading
 
     # -- a broken invariant (Environment.halt) ------------------------------------------------
 

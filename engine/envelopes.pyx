@@ -67,7 +67,7 @@ cdef class Envelopes:
                 return False
             out.name_base(Bytes(NULL, 0), sequences.next - base)
             out.add_copies(open_patch(Bytes(enclosure.patch, len(enclosure.patch))), 0, 0)
-        elif self.are_quoted and may_be_base(envelope, active, sequences):
+        elif may_be_base(envelope, active, sequences):
             out.name_base(Bytes(envelope.key, len(envelope.key)), sequences.next - envelope.sequence)
             out.add_copy(0, enclosure.entry.value_bytes, enclosure.start)
         return out.saves_enough() and out.finish_with(enclosure.checksum)

@@ -33,7 +33,6 @@ CAUSES = {
     "snapshot": ("by the snapshot of a SYNC", "It goes when that ends"),
     "kept_log": ("for point-in-time recovery", "Lower log-keep-bytes to keep less"),
 }
-UPGRADE = ". Expired strings keep their values because the cluster is not upgraded: resp-kv cluster upgrade"
 
 
 class Holder(NamedTuple):
@@ -42,7 +41,6 @@ class Holder(NamedTuple):
     cause: str
     nodes: tuple[str, ...]
     kinds: Counter[str]
-    needs_upgrade: bool
 
     @property
     def sentence(self) -> str:
@@ -54,7 +52,7 @@ class Holder(NamedTuple):
             fact = f"{parts} are held {why}"
         else:
             fact = f"{size(self.kinds.total())} are held {why} ({parts})"
-        return f"{fact}. {remedy.format(them=pronoun)}{UPGRADE * self.needs_upgrade}"
+        return f"{fact}. {remedy.format(them=pronoun)}"
 
 
 @dataclass(frozen=True)
@@ -67,7 +65,6 @@ class DeadData:
     estimated_ms: int = 0
     waits_for: str = "repair"
     absent_nodes: tuple[str, ...] = ()
-    needs_upgrade: bool = False
 
     @classmethod
     def from_fields(cls, fields: Mapping[str, Any]) -> "DeadData | None":
@@ -77,7 +74,7 @@ class DeadData:
         return cls(int(fields["dead_reclaimable_bytes"]),
                    {kind: int(fields[f"dead_{kind}_bytes"]) for kind in KINDS},
                    int(fields["dead_estimated_ms"]), fields["dead_waits_for"],
-                   tuple(fields["dead_absent_nodes"].split()), bool(int(fields["dead_needs_upgrade"])))
+                   tuple(fields["dead_absent_nodes"].split()))
 
     def fields(self) -> dict[str, int | str]:
         return {
@@ -88,7 +85,7 @@ class DeadData:
             "dead_estimated_ms": self.estimated_ms,
             "dead_waits_for": self.waits_for if self.awaiting_bytes else "",
             "dead_absent_nodes": " ".join(self.absent_nodes),
-            "dead_needs_upgrade": int(self.needs_upgrade),
+            "dead_needs_upgrade": 0,           # for the tools of release 0.5.0, which require it
             "dead_held_by": ". ".join(holder.sentence for holder in holders_of([self])).replace(",", ""),
         }                                  # some clients split a value of INFO at its commas
 
@@ -120,13 +117,11 @@ def holders_of(estimates: Iterable[DeadData]) -> list[Holder]:
     """Return what holds the dead data of some nodes, the largest first."""
     kinds: dict[str, Counter[str]] = {}
     absent: set[str] = set()
-    needs_upgrade = False
     for estimate in estimates:
         absent.update(estimate.absent_nodes)
-        needs_upgrade |= estimate.needs_upgrade
         for kind, count in estimate.held.items():
             if count:
                 kinds.setdefault(estimate.cause_of(kind), Counter())[kind] += count
-    holders = [Holder(cause, tuple(sorted(absent)) if cause == "absent" else (), counts,
-                      needs_upgrade and "expired_strings" in counts) for cause, counts in kinds.items()]
+    holders = [Holder(cause, tuple(sorted(absent)) if cause == "absent" else (), counts)
+               for cause, counts in kinds.items()]
     return sorted(holders, key=lambda holder: -holder.kinds.total())

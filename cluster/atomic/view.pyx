@@ -70,7 +70,7 @@ cdef object GUESSED = object()                         # in `wanted`: the key's 
 cdef object COMPARED = object()                        # in `dropped`: a quorum had this replica's record
 cdef Py_ssize_t UNCHECKED_BYTES_MAX = write_limit.BYTES_MIN // 2
 FLUSH_NOT_LOGGED = ("ERR on a cluster a script can flush only the whole database that it runs in, at write "
-                    "level QUORUM or above (across data centres, from cluster version 4 on)")
+                    "level QUORUM or above")
 cdef Py_ssize_t CLOCK_ENTRIES_MAX = 1 << 16            # replicas prune the clocks, and a View does not
 cdef uint64_t seen_extra_ms = EXTRA_MS
 cdef uint64_t local_name_bit = LOCAL_NAME_BIT
@@ -781,7 +781,7 @@ cdef inline uint64_t lane_of(State state) except? 0:
 
 cdef bint may_log_flush(View view) except -1:
     """Return whether a View's log takes a flush. For a command that is not in a script, the client's node has
-    looked at the cluster version, of which it may have heard before this one."""
+    looked at the level."""
     cdef Leader leader = view.leader
     return not leader.log.is_local and (
         not view.is_synchronous() or view.coordinator.roster.has_one_log(leader.plan, leader.level))

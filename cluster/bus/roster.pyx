@@ -213,8 +213,8 @@ cdef class Roster:
 
     cdef uint8_t flags_to_send(self, Plan plan, int database, int read, int write, uint8_t flags) except? 0:
         """Return the flags for the replica that coordinates a request with these levels. They spell out
-        `needs_replicas`, since that node may run release 0.3.0, or have other settings. STRICT holds for both
-        levels, so it is left out where a lower one may depend on fallbacks."""
+        `needs_replicas`, since that node may have other settings. STRICT holds for both levels, so it is left
+        out where a lower one may depend on fallbacks."""
         cdef bint for_read = self.needs_replicas(plan, database, read, flags)
         cdef bint for_write = for_read if write == read else self.needs_replicas(plan, database, write, flags)
         if for_read == for_write:
@@ -306,8 +306,7 @@ cdef class Roster:
 
     cdef bint has_one_log(self, Plan plan, int level) except -1:
         """Return whether a level takes the commit log over all replicas, and that orders whole databases."""
-        return is_logged_level(plan, level) and (
-            plan.near == plan.everywhere or (self.orders_centres and level != LOCAL_QUORUM))
+        return is_logged_level(plan, level) and (plan.near == plan.everywhere or level != LOCAL_QUORUM)
 
     cpdef bint has_one_order(self, int database, int read_level, int write_level, uint8_t flags) except -1:
         """Return whether all commands of a physical database go through its leader at these levels."""
@@ -374,7 +373,7 @@ cdef class Roster:
         their quorums crosses to another data centre, and demoted ones are last."""
         cdef int favoured = -1 if self.favoured < 0 else plan.position(self.favoured), i, position
         cdef uint32_t demoted = self.demoted[plan.partition] if plan.partition >= 0 else 0, tier
-        cdef uint32_t outlying = plan.outlying if self.orders_centres else 0
+        cdef uint32_t outlying = plan.outlying
         if favoured >= plan.readable:
             favoured = -1
         if demoted == 0 and outlying == 0:
@@ -392,7 +391,7 @@ cdef class Roster:
 
     def is_outlying(self, Plan plan, int member):
         """Return whether a replica ranks behind those of a data centre that has a majority."""
-        return self.orders_centres and bool(plan.outlying >> plan.position(member) & 1)
+        return bool(plan.outlying >> plan.position(member) & 1)
 
     def next_in_rank(self, Plan plan, int member):
         """Return the readable replicas that rank behind a member."""

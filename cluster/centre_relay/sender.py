@@ -59,11 +59,8 @@ class Unconfirmed:
 
 
 class Sender:
-    """`is_allowed` says whether the cluster version has the relay."""
-
     def __init__(self, env: Any, roster: Any) -> None:
         self.env, self.roster, self.routes = env, roster, Routes(env, roster)
-        self.is_allowed = False
         self.frame_bytes_min = FRAME_BYTES_MIN
         self.unconfirmed: defaultdict[int, Unconfirmed] = defaultdict(Unconfirmed)
         self.last_number = self.relayed = 0
@@ -72,7 +69,7 @@ class Sender:
     def send(self, members: list[int], frame: bytes) -> list[int]:
         """Send a frame to replicas of one other data centre through one of them. Return those for which it
         has left. The others need a direct copy."""
-        if not self.is_allowed or len(frame) > FRAME_BYTES_MAX:
+        if len(frame) > FRAME_BYTES_MAX:
             return []
         members = [member for member in members if self.is_ready(member, len(frame))]
         if len(members) < 2:

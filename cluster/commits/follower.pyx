@@ -56,7 +56,7 @@ cdef int receive_entries(CommitLogs logs, int member, object link, const Frame* 
     append.judge()
     append.log_new()
     append.follow(link)
-    if frame.header.flags & AT_ONCE and logs.slots.omits_bodies and logs.roster.silence.distance_ms[member]:
+    if frame.header.flags & AT_ONCE and logs.roster.silence.distance_ms[member]:
         append.store_cold(link)
     return 0
 
@@ -253,7 +253,7 @@ cdef class Append:
             if entry.status == STORED or (entry.status == LOGGED and not entry.count
                                           and self.frame.header.flags & AT_ONCE):
                 leader.log.note_decided(entry.head.term)
-            elif entry.count and self.logs.slots.omits_bodies:
+            elif entry.count:
                 self.logs.kept.keep(&entry.head, self.versions_of(entry))
         answer.status, answer.since, answer.lease_left_ms = entry.status, entry.head.since, left_ms
         if entry.status != STORED and leader.log.may_have(entry.head.term, entry.head.index):

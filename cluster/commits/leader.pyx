@@ -514,7 +514,7 @@ cdef class Entry(Course):
         outside its log."""
         cdef Leader leader = self.leader
         cdef uint32_t named = positions & self.keeping, patched = positions & ~self.voters
-        if not (named or patched) or not leader.log.slots.omits_bodies or request.plan is not self.plan:
+        if not (named or patched) or request.plan is not self.plan:
             return positions
         if self.phase < CHOSEN or named & ~self.logged:
             leader.env.halt(f"entry {self.head.index} of log {self.head.group} is applied without its body, "
@@ -686,11 +686,10 @@ cdef int fill_slot(list entries, bytes body, Py_ssize_t versions) except -1:
 
 cdef Py_ssize_t add_patches(Entry entry, list values, Py_ssize_t taken) except -1:
     """Complete an entry's LongValues, which begin at `taken`, and return where they end. Followers have the
-    base of a patch if they keep the entries that they log, or apply them at once, as up to two do."""
+    base of a patch, since they keep the entries that they log or apply them at once."""
     cdef Leader leader = entry.leader
     cdef Store store = leader.log.slots.store
-    cdef bint sends_patches = (bits(leader.voters) <= 3 or leader.log.slots.omits_bodies) and (
-        not leader.is_recovering and leader.env.monotonic_ms >= leader.whole_until_ms)
+    cdef bint sends_patches = not leader.is_recovering and leader.env.monotonic_ms >= leader.whole_until_ms
     cdef Version change
     cdef LongValue value
     cdef Py_ssize_t index
@@ -729,11 +728,11 @@ cdef int send(list entries, bytes body) except -1:
     for position in range(plan.count):
         if asked >> position & 1 and first.need.met(first.counted | 1 << position):
             applying |= 1 << position
+    if asked:
+        body = with_patches(body, entries)
     if applying:
-        ask_to_log(entries, frame_for(first, with_patches(body, entries), True), applying, urgent)
+        ask_to_log(entries, frame_for(first, body, True), applying, urgent)
     if asked & ~applying:
-        if first.leader.log.slots.omits_bodies:
-            body = with_patches(body, entries)
         ask_to_log(entries, frame_for(first, body, False), asked & ~applying, urgent)
     for entry in entries:
         entry.judge(entry.request)

@@ -198,7 +198,7 @@ cdef inline int note_written(Slots slots, int slot, uint64_t stamp, bytes body) 
 
 cdef inline int release_record(Slots slots, int slot) except -1:
     """Tell the store that a body, which may have come through `fill_long`, is not needed any more."""
-    if 0 < slots.store.patched_bytes_min <= <size_t>len(<bytes>slots.bodies[slot]):
+    if slots.store.patched_bytes_min <= <size_t>len(<bytes>slots.bodies[slot]):
         slots.store.release_entries(slot_key(slot))
     return 0
 

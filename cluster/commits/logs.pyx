@@ -95,10 +95,6 @@ cdef class CommitLogs(FrameHandler):
             if leader.leads() and leader.plan.since != plan.since:
                 leader.drain()
 
-    def omit_bodies(self, bint is_allowed):
-        """Say whether all members take APPLY frames and the status SAME. Precondition: it has plans."""
-        self.slots.omits_bodies = self.coordinator.reads.offers_values = is_allowed
-
     cpdef Leader leader_for(self, Plan plan, int level):
         """Return this node's Leader, elected or not, of the log that commands at a level use.
 

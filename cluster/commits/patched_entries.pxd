@@ -28,7 +28,7 @@ cdef bytes rebuilt_body(Span patched, Replica replica, dict bases, list values)
 
 cdef inline bint is_long(size_t size, Store store) noexcept:
     """Return whether it pays to log a value of this size only once."""
-    return 0 < store.patched_bytes_min <= 2 * size
+    return store.patched_bytes_min <= 2 * size
 
 
 cdef inline bint is_changed_value(const Row* row, size_t bytes_min) noexcept:

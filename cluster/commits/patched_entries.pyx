@@ -48,7 +48,7 @@ cdef class LongValue:
 cdef list long_values(bytes body, Store store, list patched):
     """Return a LongValue for each value of a whole body that `is_long`, or None if the body is too short to
     be quoted. `patched` has those that `rebuilt_body` has begun, or is None."""
-    if not 0 < store.patched_bytes_min <= <size_t>len(body):
+    if <size_t>len(body) < store.patched_bytes_min:
         return None
     cdef Input source = open_body(body, len(body)), records
     cdef EntryHead head

@@ -5,14 +5,13 @@ outcome. A distant failover takes longer than that usual window, so with several
 EXTRA_MS. A leader may rely on that only if all earlier leaders have kept to it, so no measurement decides:
 
     it leaves receipts for longer   once the cluster has had two data centres (`Document.has_had_several_dcs`)
-    it relies on them               for the time since it saw cluster version 4, and readable replicas of the
-                                    partition in two data centres. No leader of an older release, or with a
-                                    document that lacks the second centre, has committed since then
+    it relies on them               for the time since it saw readable replicas of the partition in two data
+                                    centres. No leader with a document that lacks the second centre has
+                                    committed since then
 """
 
 from typing import Any
 
-from cluster.placement.cluster_version import LONG_SEEN_WINDOW
 from cluster.placement.document import Document
 
 EXTRA_MS = 6000
@@ -29,7 +28,7 @@ class SeenWindow:
         self.logged_extra_ms = EXTRA_MS if document.has_had_several_dcs else 0
         if not document.has_had_several_dcs:
             self.since_ms.clear()
-        elif document.cluster_version >= LONG_SEEN_WINDOW:
+        else:
             dcs = [member.dc for member in document.members]
             for partition, where in enumerate(document.assignments):
                 if partition not in self.since_ms and len({dcs[member] for member in where.readable}) > 1:

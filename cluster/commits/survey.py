@@ -8,8 +8,7 @@ read the keys from a quorum.
              quorum shows all that was chosen, and no command with an unknown outcome takes effect later.
     after    A majority has logged nothing since. So no entry was applied while the keys were being read.
 
-Otherwise the read is refused. The question is a VOTE under the epoch 0, which no plan has (votes.py). A node
-of an earlier release turns it down as it does any vote under another plan, and counts as absent.
+Otherwise the read is refused. The question is a VOTE under the epoch 0, which no plan has (votes.py).
 """
 
 from collections.abc import Callable

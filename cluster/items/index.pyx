@@ -339,7 +339,7 @@ cdef class ItemIndex(Resident):
             self.begin_change()
             Resident.close(self)
         self.use_id((<Shared>self.shared).clock.tick())
-        if self.is_stream and self.cache.allows_inventories:
+        if self.is_stream:
             add_loose_tree(self)
         for tree in self.trees:
             directory.clear(tree, dead.get(tree.section, 0))

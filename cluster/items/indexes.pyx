@@ -18,11 +18,6 @@ cdef class Indexes:
     def __init__(self, env, Replica replica):
         self.env, self.replica, self.held = env, replica, {}
         self.residents = Residents(Shared(env.store, env.clock, 0, 0))
-        self.allow_inventories(False)
-
-    def allow_inventories(self, bint are_allowed):
-        """Say whether indexes may take the form that the releases before cluster version 4 cannot read."""
-        self.residents.cache.allows_inventories = are_allowed
 
     cpdef ItemIndex of(self, bytes items):
         """Return the index of the items under a prefix. Waits for the disk, and raises StoreError."""

@@ -6,15 +6,14 @@ disk allows. It is raised to the maximum when a holder first asks for more than 
 none has for a while. So nodes that are near each other wait only for the minimum.
 
 A node that has lost the file must know from the topology alone whether it may have had one. So long leases
-need cluster version 4, and `Document.has_had_several_dcs`. Neither ends while another member could hold a
-lease. Under both, each node keeps the file, and one that starts without it waits for the maximum.
+need `Document.has_had_several_dcs`, which does not end while another member could hold a lease. Under it,
+each node keeps the file, and one that starts without it waits for the maximum.
 """
 
 from functools import partial
 from typing import Any
 
 from cluster.leases.leases import LONGEST_MS, SHORTEST_MS
-from cluster.placement.cluster_version import LONG_LEASES
 from cluster.placement.document import Document
 
 FILE = "lease-limit"
@@ -34,7 +33,7 @@ class LeaseLimit:
 
     def use_document(self, document: Document, is_new: bool) -> None:
         """`is_new` says that this is the first process of its member."""
-        self.allows_long = document.cluster_version >= LONG_LEASES and document.has_had_several_dcs
+        self.allows_long = document.has_had_several_dcs
         if self.allows_long and not (self.has_document or self.stored_ms or is_new):
             self.wait_out(LONGEST_MS)
         self.has_document = True

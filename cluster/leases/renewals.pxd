@@ -6,7 +6,6 @@ from cluster.environment cimport Environment
 cdef class Renewals:
     cdef Environment env
     cdef public bint is_large              # the cluster has many members
-    cdef public bint is_compact            # its version has digests, and notices in requests
     cdef public object on_notices          # takes a member and its notices
     cdef dict sent, granted                # by grantor: the last request's body, and (digest, body) of grants
     cdef dict received                     # by holder: (digest, body) of its last request

@@ -3,7 +3,7 @@
     LEASE     body: (partition u32, since u32)*     key: notices of commit logs (commits/logs.pyx)
     GRANTED   body: (partition u32, number u32)*
 
-Two things make them cheaper, from cluster version 4 on:
+Two things make them cheaper:
 
 Bodies seldom change, so a distant request names its body by a digest and leaves a repeated one out.
 It also names the grants that the holder has got last, and the answer leaves those out if they are the same.
@@ -20,7 +20,6 @@ from cluster.bus.wire cimport COMPLETED, GRANTED, LEASE, Header, make_frame
 from libc.stdint cimport uint64_t
 
 from cluster.bus.wire import frame_of
-from cluster.placement.cluster_version import COMPACT_RENEWALS
 
 LARGE_CLUSTER = 6              # members
 cdef tuple UNKNOWN = (0, b"")
@@ -33,7 +32,6 @@ cdef class Renewals:
 
     def use_document(self, document):
         self.is_large = len(document.present) >= LARGE_CLUSTER
-        self.is_compact = document.cluster_version >= COMPACT_RENEWALS
 
     # -- the holder ---------------------------------------------------------------------------
 
@@ -46,7 +44,7 @@ cdef class Renewals:
             body = b"".join(pairs)
             clear_header(&header)
             header.asked_ms, header.flags, header.length_ms = now_ms, flags, lengths.get((member, flags), 0)
-            if header.length_ms and is_renewal and self.is_compact:
+            if header.length_ms and is_renewal:
                 header.request_digest = digest_of(body)
                 header.grants_digest = self.granted.get(member, UNKNOWN)[0]
                 if self.sent.get(member) == body:
@@ -58,7 +56,7 @@ cdef class Renewals:
             if body:
                 self.env.send(member, frame_of(chr(COMPLETED), body=body))
         if is_renewal:
-            self.notices = {member: b"" for member, _ in asked} if self.is_large and self.is_compact else {}
+            self.notices = {member: b"" for member, _ in asked} if self.is_large else {}
 
     def carries(self, int member, bytes notices):
         """Return whether these notices go to a member with the next renewal."""

@@ -14,7 +14,7 @@ minute would be a member under two names. With both, any two nodes that found co
 document is a function of plan and view.
 
 **Founders may spell the seeds differently** (seeds.py). So the plan is that of the addresses which they
-announce. Older releases know another one (cluster/members/legacy.py).
+announce. While they all spell alike, they say the plan of that spelling, as release 0.5.0 does.
 
 No vote is needed, and nobody leads. A founder that hears the others too late gets the document from
 one that has it. Whoever comes when the cluster is there, and was no founder, asks to be let in
@@ -37,7 +37,6 @@ from hashlib import sha1
 from typing import NamedTuple
 
 from cluster.members.gossip_format import Newcomer
-from cluster.members.legacy import as_spelt, plan_to_say
 from cluster.members.seeds import Seeds
 from cluster.placement.claim import claim
 from cluster.placement.cluster_version import NEWEST
@@ -110,12 +109,12 @@ class Founding:
         announced = [(place.ip, place.bus_port) for place in self.members()]
         unmet = [address for address in self.others if address not in self.words]
         return [hash_of([addresses, *self.settings])
-                for addresses in (as_spelt(self.seeds), sorted(announced + unmet))]
+                for addresses in (self.seeds.as_spelt(), sorted(announced + unmet))]
 
     def word(self):
         """What this node says at a meeting."""
         spelt, announced = self.plans()
-        plan = plan_to_say(spelt, announced, self.words.values())
+        plan = spelt if all(word.plan == spelt for word in self.words.values()) else announced
         return Newcomer(plan, self.view(), self.generation, self.has_data, self.me)
 
     def met(self):

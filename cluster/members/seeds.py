@@ -41,6 +41,13 @@ class Seeds:
         self.aliases.append(address)
         return True
 
+    def as_spelt(self) -> list[Address]:
+        """Return the founders' addresses as the configuration has them, with this node's if it is missing."""
+        own = self.announced[:1]
+        if not (own or self.aliases or any(map(self.may_be_self, self.others))):
+            own = [(self.me.ip, self.me.bus_port)]
+        return sorted([*self.others, *self.aliases, *own])
+
     def leads_to(self, address: Address, place: Member) -> bool:
         return bool(place.is_at(address)) or self.answers.get(address) == place.node_id
 

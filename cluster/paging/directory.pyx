@@ -102,7 +102,7 @@ cdef int rebalance_children(PagedTree tree, Page branch, list freed) except -1:
                 drop(child, freed)
                 branch.children[index:index + 1] = pieces
                 branch.adopt(branch.children)
-    if len(branch.children) > 1 and branch.cache.allows_inventories:
+    if len(branch.children) > 1:
         merge_children(tree, branch, freed)
     for index in range(len(branch.children)):
         child = <Page>branch.children[index]

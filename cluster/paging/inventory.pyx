@@ -167,8 +167,7 @@ cdef int take_dead(list children, Input* source) except -1:
 cdef bint has_dead(Page branch) except -1:
     cdef Page child
     for child in branch.children:
-        if child.inventory is not None or (
-                child.dead_below | child.dead | child.dead_above and branch.cache.allows_inventories):
+        if child.inventory is not None or child.dead_below | child.dead | child.dead_above:
             return True
     return False
 

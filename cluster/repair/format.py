@@ -31,7 +31,7 @@
                                              MENDING, it would be COMPLETE but for lost keys or items
     FETCH      since:u64 start:text        DONE, parcel: the items from `start` on that were written since
                end:text                      (with `keys`: no items, but the keys that have none of these
-               (keys:u8 digests)?            digests, which wait for cluster version 4)
+               (keys:u8 digests)?            digests)
                                            STOPPED, stop key, parcel: not all of them
                                            Of a lost range only who is REFILLING gets what is left, with a
                                              line and a verified of 0

@@ -8,7 +8,6 @@ the digests of its own, a window at a time, and gets only the rest.
 from functools import partial
 from typing import Any
 
-from cluster.placement.cluster_version import DIGESTS_IN_FETCH
 from cluster.repair.fetch import Fetch, Progress, error_of
 from cluster.repair.merkle import Gather
 
@@ -25,8 +24,7 @@ class KeyFetch(Fetch):
 
     def ask(self, source: Progress) -> None:
         """A repeated question keeps its window, since either answer may be the one that counts."""
-        if source.is_asked or self.part.is_near(source.member) or (
-                self.repairer.shipping.cluster_version < DIGESTS_IN_FETCH):
+        if source.is_asked or self.part.is_near(source.member):
             super().ask(source)
             return
         own = Gather([(source.start, self.end)], self.part.line_hlc, digests_max=WINDOW_DIGESTS,

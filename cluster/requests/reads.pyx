@@ -291,7 +291,7 @@ cdef class Reads(Course):
             if frame is None:
                 zero(&header)
                 header.request, header.sent_hlc = request.id, self.clock.last
-                if positions & ~plan.near and request.flags & INTENT and self.offers_values:
+                if positions & ~plan.near and request.flags & INTENT:
                     offer_value(request, &header)
                 header.since = plan.since
                 header.flags = request.flags & INTENT if self.leases.wanted else 0

@@ -7,7 +7,7 @@ probe (remote.pyx) with the stamp, which is answered when no such write is open 
 repairs no replica, because the next read would take those copies for a majority.
 
 If that node is lost or takes too long, the read shows the write all the same, well within the default
-time-out. Release 0.4.0 answers any probe at once.
+time-out.
 """
 
 from cluster.bus.results cimport OPEN

@@ -3,8 +3,6 @@
     it is being refilled     from each of its sources: after a lost disk, and for every move
     it is far behind         from all other replicas, as soon as anti-entropy has brought much
 
-Only a node whose cluster is at the version TABLE_TRANSFER asks for tables. Any node serves them.
-
 Tables go as fast as their threads can make them, unless an operator has set a rate. Then they share
 that with the rest of repair, and a shipment is no larger than a few seconds' worth.
 
@@ -16,7 +14,6 @@ from collections.abc import Callable
 from math import ceil, isqrt
 from typing import Any, NamedTuple
 
-from cluster.placement.cluster_version import TABLE_TRANSFER
 from cluster.placement.keys import SLOTS
 from cluster.shipping.copy import Copy, Progress
 from cluster.shipping.ports import Carrier, Tables
@@ -60,7 +57,6 @@ class Shipping:
         self.source = Source(self)
         self.carrier: Carrier | None = None
         self.tables: Tables | None = None
-        self.cluster_version = 0
         self.on_ingested: Callable[[int], None] = lambda partition: None
         self.table_bytes_min, self.behind_bytes_min = TABLE_BYTES_MIN, BEHIND_BYTES_MIN
         self.full_parcel_bytes = FULL_PARCEL_BYTES
@@ -74,7 +70,7 @@ class Shipping:
 
     @property
     def is_available(self) -> bool:
-        return self.carrier is not None and self.cluster_version >= TABLE_TRANSFER
+        return self.carrier is not None
 
     def tick(self) -> None:
         parts, now_ms = self.repairer.parts, self.env.monotonic_ms

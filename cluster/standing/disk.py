@@ -5,7 +5,7 @@
 
 Moving the leaders helps nothing where all disks are slow, and an idle follower does not know how slow its own
 is. So a node whose disk makes it wait pings the others, and they answer after they have tried the same kind
-of call. The quick ones must be a majority without this node. A member of 0.3.0 answers at once.
+of call. The quick ones must be a majority without this node.
 
 A node with a failed disk reports that it is behind in all partitions (standings.py), and handover.py ends
 what it was doing. It still votes, and stores what it can. It returns when the disk has worked for a while,

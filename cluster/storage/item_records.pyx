@@ -130,7 +130,7 @@ cdef class ItemRecords(Records):
         return self.store.count_records(first, last, limit)
 
     def may_add_inventory(self):
-        return self.cache.allows_inventories and not self.store.is_full
+        return not self.store.is_full
 
     def all_items(self, bytes section):
         """Yield (number, text, stored value) of a section, without the directory. Waits for the disk."""

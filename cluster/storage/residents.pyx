@@ -376,7 +376,6 @@ cdef class Residents:
     def __init__(self, shared):
         self.shared, self.held, self.active = shared, {}, []
         self.cache = PageCache(BYTES_MAX, WHOLE_BYTES_MAX)
-        self.cache.allows_inventories = True
 
     def __len__(self):
         return len(self.held)

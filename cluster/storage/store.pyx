@@ -39,14 +39,6 @@ cdef class Store:
         """A restart may find an empty value in place of what `keep_entries` has stored under this key."""
         raise NotImplementedError
 
-    def allow_quotations(self, bint are_allowed):
-        """Say whether the log may hold a value as a range of such a record."""
-        raise NotImplementedError
-
-    def allow_patches(self, bint are_allowed):
-        """Say whether the log may hold patches, which the releases before cluster version 3 cannot read."""
-        raise NotImplementedError
-
     cdef bint read_recent(self, bytes key, Row* out) except -1:
         """Lend a key's version if that was written lately, and return whether it was."""
         raise NotImplementedError

@@ -20,7 +20,6 @@ from typing import Any, NamedTuple
 
 from cluster.members.gossip_format import FORMAT, STEPS, BadGossip
 from cluster.placement.assignment import AT_REST, FILLED, Assignment
-from cluster.placement.cluster_version import GATHERED_STEPS
 from cluster.placement.document import Document, are_members
 from cluster.placement.moving import stepped
 from cluster.placement.steps import is_step
@@ -77,7 +76,7 @@ class Gathering:
         """Give steps to the gatherer. Return False if the caller has to propose them itself."""
         about = self.membership
         gatherer = next((voter for voter, _ in about.document.voters if self.is_alive(voter)), None)
-        if about.document.cluster_version < GATHERED_STEPS or gatherer is None:
+        if gatherer is None:
             return False
         offer = Offer(pause_ms, [Step(partition, now.since, then.stage, then.new)
                                  for partition, (now, then) in islice(steps.items(), STEPS_MAX)])

@@ -14,7 +14,6 @@ from functools import partial
 
 from resp_kv.cli import processes
 from resp_kv.cli.command_line import hide_secrets
-from resp_kv.cli.departure import has_left
 from resp_kv.cli.failure import Failure, UsageFailure, told
 from resp_kv.cli.output import say
 from resp_kv.config import config as configuration
@@ -80,7 +79,7 @@ def _configuration(arguments, is_trial):
     try:
         path, settings = load(arguments)
         if start.is_watched(settings) and (not is_trial or start.inherited_descriptors()):
-            return start.join(settings, lambda folder, number: has_left(processes.place(folder, number)))
+            return start.join(settings)
         return configuration.from_settings(path, settings), None
     except ArgumentError as error:
         raise UsageFailure(error) from None

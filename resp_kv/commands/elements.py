@@ -3,7 +3,6 @@
 import random
 
 from resp_kv.commands import parsing
-from resp_kv.commands.legacy.version_gate import NO_VALUES, require
 from resp_kv.commands.scan_words import ScanOptions, scan_cursor
 from resp_kv.commands.table import KEY, arg
 from resp_kv.errors import CommandError, SyntaxFault
@@ -26,7 +25,6 @@ def scan(client, args, kind):
     options = ScanOptions(args[3:], of_keys=False, of_hash=kind.name == "hash")
     cursor, found = collection.scan(cursor, options.count)
     if not options.has_values:
-        require(client, NO_VALUES)
         found = [(field,) for field, _ in found]
     return b"%d" % cursor, options.chosen(found, lambda element: element
                                           if isinstance(element, bytes) else element[0])

@@ -21,7 +21,6 @@ Commands that are not named below get their route from their flags and key posit
 
 from typing import Any
 
-from resp_kv.commands.legacy.version_gate import NEW_COMMANDS, NEW_OPTIONS
 from resp_kv.commands.row import Route as Route
 from resp_kv.commands.row import Trait
 
@@ -46,7 +45,6 @@ TRAITS = {
     Trait.KEY_BY_KEY: "exists mget",
     Trait.KEYLESS: "dbsize echo keys ping publish randomkey scan select spublish time unwatch wait waitaof",
     Trait.BY_SHA: "evalsha evalsha_ro",
-    Trait.GATED: " ".join([*NEW_COMMANDS, *NEW_OPTIONS, "bitop"]),
 }
 # They change the state of a connection. Redis lets a script run them, without any effect on its caller.
 NOT_IN_SCRIPTS = frozenset(("asking", "readonly", "readwrite"))
@@ -63,8 +61,8 @@ def assign_route(command: Any) -> None:
         command.traits |= Trait.QUICK
     if command.route == Route.SCRIPT:
         command.traits |= Trait.DECIDES
-    if command.group == "json":            # of two versions of a document only one stays
-        command.traits |= Trait.GATED | (Trait.DECIDES if command.is_write else 0)
+    if command.group == "json" and command.is_write:       # of two versions of a document only one stays
+        command.traits |= Trait.DECIDES
 
 
 def derived_route(command: Any) -> Any:

@@ -19,10 +19,9 @@ from libc.stdint cimport int64_t, uint8_t, uint64_t
 from posix.strings cimport strncasecmp
 from resp_kv.commands.call cimport DONE, MUST_WAIT
 from resp_kv.commands.row cimport (
-    BLIND, BLOCKING, EXEC, GATED, KEYS, ONE_KEY, PLAIN_SET, SCATTER, SCRIPT, VERSIONED, VERSIONED_SET)
+    BLIND, BLOCKING, EXEC, KEYS, ONE_KEY, PLAIN_SET, SCATTER, SCRIPT, VERSIONED, VERSIONED_SET)
 from resp_kv.commands.versions.version_words cimport READING, SETTING, VersionWords, parse_words
 from resp_kv.dispatch.connection cimport GENERAL_PATH, Connection
-from resp_kv.dispatch.legacy cimport may_have_reference_option
 from resp_kv.dispatch.plain cimport plain_value, versioned_value
 from resp_kv.dispatch.session cimport WAIT_REPLICAS, WAIT_ROOM
 from resp_kv.resp.numbers cimport parse_integer
@@ -36,9 +35,7 @@ from resp_kv.routing.pipeline.pipeline cimport (
 from resp_kv.routing.route cimport ORDERED, PLAIN_READ, Kind, kind_of
 
 from cluster.errors import DamagedStore, NeedsDisk
-from cluster.placement.cluster_version import VERSIONED_WRITES_IN_BATCHES
 from cluster.quorum import levels
-from resp_kv.commands.legacy.version_gate import check_command
 from resp_kv.commands.reply_limit import check_reply
 from resp_kv.resp.sizes import is_short
 
@@ -147,8 +144,6 @@ cdef inline int start(Connection c, Command row, const VersionWords* words) exce
     cdef KeyWords keys
     if c.pipeline is None or not find_keys(c, row, &keys):
         return GENERAL_PATH
-    if row.traits & GATED and (row.body == NULL or may_have_reference_option(c)):
-        check_command(c, row.name, c.arguments())
     cdef bint is_whole = c.keyspace.database >= WHOLE, has_one_key = keys.end - keys.first <= keys.step
     cdef const Arg* key = &c.argv[keys.first]
     cdef list stored = None
@@ -234,7 +229,7 @@ cdef bint read_here(Connection c, Command row, Access access) except -1:
 cdef bint may_join(Connection c, Command row, const Arg* key) except -1:
     """Return whether a KV.SET may run in a batch. Raises BadLevel, as the router would."""
     c.pipeline.coordinator.roster.plan_of(stored_key(c, key)).need(c.pipeline.write_level, True)
-    return row.is_write and c.node.cluster_version >= VERSIONED_WRITES_IN_BATCHES
+    return row.is_write
 
 
 cdef int join_batch(Connection c, Command row, const Arg* key, list stored) except -1:

@@ -10,15 +10,14 @@ sends a *verdict*, which counts as a majority. It also sends one if a live repli
 one may be cut off from the key's writer, and so hear too few votes. Nodes remember what they have announced,
 so late votes and verdicts repeat nothing unless they are older than that memory.
 
-From cluster version 4 on, a vote goes only to the nodes that listen to the key's events or track it, or whose
-subscriptions are unknown, and to the other replicas. If no node wants it, it is not sent at all.
+A vote goes only to the nodes that listen to the key's events or track it, or whose subscriptions are unknown,
+and to the other replicas. If no node wants it, it is not sent at all.
 
 A node repeats its recent votes over each new connection. The receiver ignores those from before its own
-start, which the process before it may have announced. Below cluster version 4 a receiver may not know that
-rule. It then gets ordinary votes, and only those since the sender's first connection to its present process.
+start, which the process before it may have announced.
 
     B   with EXPIRED_KIND (relay.py), key: b"" or "verdict", body: (deadline_ms:u64 size:u32 stored key)*
-        From cluster version 4 on, "again" in front of the key marks a repetition.
+        The word "again" in front of the key marks a repetition.
 """
 
 from collections import deque
@@ -27,8 +26,6 @@ from struct import Struct
 from typing import Any, NamedTuple
 
 from cluster.bus.wire import BadFrame
-from cluster.placement.cluster_version import REPEATED_EXPIRY_VOTES
-from cluster.placement.document import Document
 from cluster.placement.keys import PREFIX_BYTES, is_sound
 from cluster.quorum.levels import BadLevel
 from cluster.requests.request import Sink
@@ -60,11 +57,6 @@ class Sent(NamedTuple):
     left_out: int              # the members that did not want it, as bits
 
 
-class Contact(NamedTuple):
-    generation: int
-    at_ms: int
-
-
 class ExpiryVotes(PeerProtocol):
     """`observers` are the Node's. They are told of each expired key, and pass it on to local clients only."""
 
@@ -80,8 +72,6 @@ class ExpiryVotes(PeerProtocol):
         self.verdicts: list[Expiry] = []
         self.ballots_made = 0
         self.sent: deque[Sent] = deque()
-        self.marks_repetitions = False
-        self.first_contacts: dict[int, Contact] = {}   # by member
         self.joined_monotonic_ms = 0
         self.copies = ExpiredCopies(relay, observers, coordinator)
         observers.expiry_votes = self
@@ -125,8 +115,7 @@ class ExpiryVotes(PeerProtocol):
         if not expired:
             return []
         others = bits_of(self.relay.others)
-        receivers = (self.choose_receivers(kind, expired, others) if self.relay.outbox.is_selective
-                     else dict.fromkeys(expired, others))
+        receivers = self.choose_receivers(kind, expired, others)
         shares: dict[int, list[Expiry]] = {}
         for expiry, members in receivers.items():
             for member in members_in(members):
@@ -222,22 +211,12 @@ class ExpiryVotes(PeerProtocol):
     def on_joined(self) -> None:
         self.joined_monotonic_ms = self.env.monotonic_ms
 
-    def on_document(self, document: Document) -> None:
-        self.marks_repetitions = document.cluster_version >= REPEATED_EXPIRY_VOTES
-        self.first_contacts = {member: contact for member, contact in self.first_contacts.items()
-                               if member in document.present}
-
     def on_connected(self, member: int) -> None:
-        generation = self.relay.local.generations[member]
-        contact = self.first_contacts.get(member)
-        if contact is None or contact.generation != generation:
-            contact = self.first_contacts[member] = Contact(generation, self.env.monotonic_ms)
-        mark = AGAIN if self.marks_repetitions else b""
         self.forget_sent()
         is_decided = {sent.expiry: self.ballot_of(sent.expiry) & ANNOUNCED for sent in self.sent
-                      if not sent.left_out >> member & 1 and (mark or sent.at_ms > contact.at_ms)}
-        self.send_to(member, mark + VERDICT, [expiry for expiry in is_decided if is_decided[expiry]])
-        self.send_to(member, mark + VOTE, [expiry for expiry in is_decided if not is_decided[expiry]])
+                      if not sent.left_out >> member & 1}
+        self.send_to(member, AGAIN + VERDICT, [expiry for expiry in is_decided if is_decided[expiry]])
+        self.send_to(member, AGAIN + VOTE, [expiry for expiry in is_decided if not is_decided[expiry]])
 
     def forget_sent(self) -> None:
         """Keep only what the other nodes still remember, if they have announced it."""

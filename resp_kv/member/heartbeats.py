@@ -13,7 +13,6 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from cluster.bus.wire import BadFrame, frame_of
-from cluster.placement.cluster_version import READ_PORT
 from cluster.placement.document import Document
 from cluster.placement.keys import stored_key
 from cluster.quorum import levels
@@ -91,8 +90,7 @@ class Heartbeats(PeerProtocol):
         self.is_update_due = False
         if self.node.cluster is None:
             return
-        if self.node.cluster_version >= READ_PORT:
-            self.monitor.tell_read_port(self.read_port)
+        self.monitor.tell_read_port(self.read_port)
         self.monitor.update(self.node.monotonic_ms, beat)
         if self.monitor.groups and not self.is_beating:
             self.is_beating = True

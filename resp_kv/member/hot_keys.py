@@ -1,4 +1,4 @@
-"""Answers the calls (peer_calls.py) of another node's HOTKEYS. Releases before 0.5.0 refuse them.
+"""Answers the calls (peer_calls.py) of another node's HOTKEYS.
 
     HOTKEYS TOP metric                          from any member
     HOTKEYS START option ..., STOP, GET, RESET  from another process behind this port

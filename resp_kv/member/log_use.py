@@ -49,8 +49,7 @@ class LogUse(PeerProtocol):
                 self.tell(member, database)
 
     def tell(self, member: int, database: int) -> None:
-        if self.roster.orders_centres:
-            self.local.relay.send_one(member, LOCAL_WRITES_KIND, b"", bytes([database]))
+        self.local.relay.send_one(member, LOCAL_WRITES_KIND, b"", bytes([database]))
 
     def heard(self, _member: int, _key: bytes, body: bytes) -> None:
         """Raises BadFrame."""

@@ -61,7 +61,6 @@ class LocalMember:
         self.coordinator = cluster_node.coordinator
         self.send: Callable[[int, bytes], bool] = self.env.send_to     # False: no connection takes the frame
         self.outgoing: dict[int, object] = {}                          # member -> the connection to it
-        self.generations: dict[int, int] = {}                          # member -> as of its last connection
         self.protocols: list[PeerProtocol] = []
         self.ticked: list[PeerProtocol] = []                           # those that have regular work
         self.handlers: dict[str, FrameHandler] = {}
@@ -194,12 +193,11 @@ class LocalMember:
 
     # -- connections --------------------------------------------------------------------------
 
-    def on_outgoing_up(self, member: int, link: object, generation: int) -> None:
-        """Frames to that generation of a member leave over this connection. It may be known already."""
+    def on_outgoing_up(self, member: int, link: object) -> None:
+        """Frames to a member leave over this connection. It may be known already."""
         if self.outgoing.get(member) == link:
             return
         self.outgoing[member] = link
-        self.generations[member] = generation
         for protocol in self.protocols:
             protocol.on_connected(member)
         self.greet(member)

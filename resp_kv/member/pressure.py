@@ -4,7 +4,7 @@
 
 Each node delays the writes of its own clients by the greatest of these (shell/storage/brake.pyx). So no node
 has to stop reading its connections to other nodes, which carry reads, too. It still does that when its memory
-is full, and below the cluster version that has this frame.
+is full.
 
 A report is repeated while its sender writes, and lapses soon. Nobody slows down for a node whose disk is bad,
 nor for a distant data centre.
@@ -15,8 +15,6 @@ from collections.abc import Mapping
 from typing import Any
 
 from cluster.bus.wire import BadFrame
-from cluster.placement.cluster_version import SHARED_PRESSURE
-from cluster.placement.document import Document
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
 from resp_kv.messages.channels import PRESSURE_KIND
 
@@ -36,9 +34,8 @@ class SharedPressure(PeerProtocol):
     def messages(self) -> Mapping[int, MessageHandler]:
         return {PRESSURE_KIND: self.heard}
 
-    def on_document(self, document: Document) -> None:
-        if document.cluster_version >= SHARED_PRESSURE:
-            self.local.host.report_pressure_to(self.report)
+    def on_joined(self) -> None:
+        self.local.host.report_pressure_to(self.report)
 
     def report(self, usec_per_kib: float) -> None:
         """This node's engine asks for a delay. It is called before the frames of a turn leave."""
@@ -47,8 +44,7 @@ class SharedPressure(PeerProtocol):
         self.repeat_ms = self.env.monotonic_ms + REPEAT_MS
         roster = self.local.coordinator.roster
         for member in self.local.others():
-            if roster.dcs[member] == roster.dcs[roster.me] or (
-                    roster.orders_centres and not self.env.timers.distance_ms(member)):
+            if roster.dcs[member] == roster.dcs[roster.me] or not self.env.timers.distance_ms(member):
                 self.local.relay.send_one(member, PRESSURE_KIND, b"", b"%.3f" % usec_per_kib)
 
     def heard(self, member: int, _key: bytes, body: bytes) -> None:

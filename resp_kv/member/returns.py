@@ -28,7 +28,6 @@ from typing import Any
 from cluster.bus.wire import BadFrame
 from cluster.members.detector import DOWN, UNREACHABLE, UP
 from cluster.node import ClusterNode
-from cluster.placement.cluster_version import WAITING_RETURNS
 from cluster.placement.document import Document
 from cluster.timing import timers
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
@@ -84,16 +83,11 @@ class Returns(PeerProtocol):
         elif state == UP and absence is not None and not absence.is_back:
             absence.is_back = True
             wait_ms = min(now_ms - absence.since_ms, BACKOFF_MS_MAX) + CONNECT_MS
-            must_wait = self.is_shared and row.generation != absence.generation
+            must_wait = row.generation != absence.generation
             self.postpone(absence, NOTICE_MS + (wait_ms if must_wait else 0))
             for other in self.node.relay.others:
                 self.repeat(other)
         self.update()
-
-    @property
-    def is_shared(self) -> bool:
-        """Whether all members take part. One of release 0.3.0 would name other masters than the rest."""
-        return bool(self.node.cluster.version >= WAITING_RETURNS)
 
     def postpone(self, absence: Absence, left_ms: float) -> None:
         end_ms = self.env.monotonic_ms + left_ms
@@ -125,7 +119,7 @@ class Returns(PeerProtocol):
         now_ms = self.env.monotonic_ms
         body = b"".join([ENTRY.pack(returned, int(absence.end_ms - now_ms))
                          for returned, absence in self.absences.items() if absence.end_ms > now_ms])
-        if body and self.is_shared:
+        if body:
             self.node.relay.send_one(member, RETURNS_KIND, b"", body)
 
     def heard(self, body: bytes) -> None:

@@ -1,6 +1,6 @@
 """Members tell each other their TLS ports, which the tools need (decision 0069). The call (peer_calls.py) is
 
-    TLS-PORT node-id port       where the caller speaks TLS with clients. Releases before 0.5.0 ignore it
+    TLS-PORT node-id port       where the caller speaks TLS with clients
 """
 
 from collections.abc import Mapping

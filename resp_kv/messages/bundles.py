@@ -23,7 +23,6 @@ from functools import partial
 from struct import Struct
 from typing import Any
 
-from cluster.placement.cluster_version import MESSAGES_IN_RECEIPTS
 from cluster.timing import timers
 from resp_kv.messages.arrivals import LEADER, NOBODY, UNSENT, Frame, encoded_frames
 from resp_kv.messages.audience import members_in
@@ -69,7 +68,7 @@ class JobMessages:
     def bundle(self, messages: list[Message], report: Any, *ticket: int) -> Bundle | None:
         """Return the Bundle of a job's messages, or None if they need none."""
         relay = self.node.relay
-        if relay is None or self.node.cluster_version < MESSAGES_IN_RECEIPTS:
+        if relay is None:
             return None
         wanted = kinds_in([one for one in messages if one.kind != KEY_EVENT_KIND])
         if wanted and (self.channels.kinds_wanted & wanted

@@ -19,7 +19,6 @@ from resp_kv.node.consistency import apply_choices, usual_flags
 from resp_kv.node.equivalent_dots import EquivalentDots
 from resp_kv.node.host import Host
 from resp_kv.node.latency import LatencyMonitor
-from resp_kv.node.legacy import REDIS_VERSION_BEFORE_UPGRADE, is_upgraded
 from resp_kv.node.meter import Meter, Series
 from resp_kv.node.running import Running
 from resp_kv.node.slow_calls import SlowCalls
@@ -193,11 +192,6 @@ class Node(Running):
         if self.cluster is not None:
             return self.cluster.version
         return OLDEST if self.cluster_enabled else NEWEST
-
-    @property
-    def redis_version(self):
-        """The version that clients are told, by which they choose features."""
-        return resp_kv.REDIS_VERSION if is_upgraded(self) else REDIS_VERSION_BEFORE_UPGRADE
 
     @property
     def mode(self):

@@ -15,7 +15,6 @@ from resp_kv.commands.table import row_of
 from resp_kv.resp.encoding import elements_of
 from resp_kv.routing.execute.job import Job
 from resp_kv.routing.execute.watching import Copied, Moved, dot_of, watch_copied
-from resp_kv.routing.legacy import has_only_expired
 
 TRIES_MAX = 10
 CHANGED = frozenset((b"*-1\r\n", b"_\r\n"))
@@ -59,20 +58,12 @@ class CrossDatabaseMove:
     def undone(self, reply, error):
         if error is not None:
             self.then(None, partly_done(error, COPY_STAYS))
-        elif reply in CHANGED and isinstance(self.copy_dot, Copied):
-            self.then(None, IN_BOTH)
         elif reply in CHANGED:
-            read_dot(self.router, self.at_target, self.key, self.check_copy)
+            self.then(None, IN_BOTH)
         elif self.refusal is None and self.tries < TRIES_MAX:
             self.copy()
         else:
             self.then(None, self.refusal or CHANGES_ALWAYS)
-
-    def check_copy(self, dot, error):
-        if error is not None or has_only_expired(self.copy_dot, dot):
-            self.undone(b"", error)
-        else:
-            self.then(None, IN_BOTH)
 
 
 class DotRead(Job):

@@ -23,7 +23,6 @@ from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, WHOLE
 from cluster.quorum.plan cimport Plan
 from resp_kv.routing.access cimport OVERWRITES, READS_KEY, READS_KEYS, UPDATES
 
-from cluster.placement.cluster_version import PLAIN_WRITES_IN_LOG
 from cluster.quorum import levels
 
 cdef int QUORUM = levels.QUORUM, LOCAL_QUORUM = levels.LOCAL_QUORUM, SERIAL = levels.SERIAL
@@ -182,8 +181,7 @@ def may_leave_receipt(Coordinator coordinator, Job job):
         plan, (<bytes>job.stored[0])[DATABASE_AT], level, job.levels.flags)
 
 
-def may_go_on_in_log(node, Coordinator coordinator, bytes key, int level):
+def may_go_on_in_log(Coordinator coordinator, bytes key, int level):
     """Return whether a leader can take a plain write that was overtaken. Otherwise it is stamped again."""
     cdef Plan plan = coordinator.roster.plan_of(key)
-    return (node.cluster_version >= PLAIN_WRITES_IN_LOG and is_logged_level(plan, level)
-            and can_recover(coordinator, plan, level))
+    return is_logged_level(plan, level) and can_recover(coordinator, plan, level)

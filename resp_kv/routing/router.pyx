@@ -14,8 +14,7 @@ from cluster.versions.row cimport Row
 from libc.stdint cimport uint8_t
 from libc.string cimport memset
 from resp_kv.commands.row cimport (
-    BLOCKING, EXEC, FLUSH, GATED, KEY_BY_KEY, LISTENERS, MIGRATE, MULTI, ONE_KEY, SCAN, SCATTER, WATCH,
-    Command)
+    BLOCKING, EXEC, FLUSH, KEY_BY_KEY, LISTENERS, MIGRATE, MULTI, ONE_KEY, SCAN, SCATTER, WATCH, Command)
 from resp_kv.routing.access cimport READS_KEY, READS_KEYS
 from resp_kv.routing.admission cimport check_map, job_of, note_writes, silent, touches_others
 from resp_kv.routing.execute.command_keys cimport are_together, is_crossing, locked_by, named_by
@@ -31,7 +30,6 @@ from cluster.placement.databases import is_whole, whole_in
 from cluster.placement.keys import slot_of
 from cluster.quorum.levels import BadLevel
 from resp_kv.advice import CROSS_SLOT, WITHOUT_MULTI, cross_slot_remedies
-from resp_kv.commands.legacy.version_gate import check_command
 from resp_kv.commands.scattering import check_before_scattering
 from resp_kv.commands.scripts.scripts import scripts_of
 from resp_kv.commands.scripts.shelf import shelf_of
@@ -286,8 +284,6 @@ cdef object route_or_fail(router, client, Pipeline pipeline, Command row, list a
 cdef object route(router, client, Pipeline pipeline, Command row, list args):
     if pipeline.alone and pipeline.exclusive is None:
         return WAIT                        # what is in flight may change the database, or what is watched
-    if row.traits & GATED:
-        check_command(client, row.name, args)
     stored = None
     if (pipeline.checked_slots or client.readonly) and client.transaction is None and not client.queued:
         stored = stored_keys(router, client, row, args)

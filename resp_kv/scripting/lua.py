@@ -8,8 +8,10 @@ by what they have left to the garbage collector. Lua's own pace of collecting la
 import hashlib
 import logging
 import struct
+import time
 from importlib.resources import files
 
+from resp_kv import REDIS_VERSION
 from resp_kv.scripting.patterns import BadPattern, Interrupted, matches
 from resp_kv.scripting.state import FIRST_STEPS, LuaFailed, ScriptFailed, State, TooMuch, as_text
 
@@ -39,10 +41,7 @@ def share_of(limit_bytes):
 
 
 class Lua:
-    """`node` has the `redis_version`, which may rise. `clock` is behind os.clock."""
-
-    def __init__(self, node, clock):
-        self.node, self.clock = node, clock
+    def __init__(self):
         self.state = State(MEMORY_BYTES_MAX, ALL_MEMORY_BYTES_MAX, NO_MEMORY.encode())
         self.bytes_max = MEMORY_BYTES_MAX
         self.cached_bytes = 0
@@ -123,7 +122,7 @@ class Lua:
 
     def functions(self):
         return {
-            b"version": self.version, b"clock": self.clock,
+            b"version": self.version, b"clock": time.process_time,
             b"memory_kb_max": MEMORY_BYTES_MAX >> 10, b"no_memory": NO_MEMORY.encode(),
             b"check": lambda: self.run.check(), b"matches": self.matches, b"setresp": self.setresp,
             b"allows": lambda *words: self.run.allows(list(words)), b"register": self.register,
@@ -135,8 +134,8 @@ class Lua:
 
     def version(self):
         """Return the Redis version as text and as a number."""
-        major, minor, patch = map(int, self.node.redis_version.split("."))
-        return self.node.redis_version.encode(), major << 16 | minor << 8 | patch
+        major, minor, patch = map(int, REDIS_VERSION.split("."))
+        return REDIS_VERSION.encode(), major << 16 | minor << 8 | patch
 
     def matches(self, text, pattern, at, anchored, wanted):
         """What patterns.matches gives; or None, why not, and whether that ends the script."""

@@ -32,10 +32,8 @@ local function protect(shown, missing)
                               __sandbox = true})                -- for table.insert (guards.pyx)
 end
 
-local changing = {}             -- a table -> the function that gives those of its members which may change
-
 local function copy(shown)
-  local own = changing[shown] and changing[shown]() or {}
+  local own = {}
   for name, value in next, shown do own[name] = value end
   return own
 end
@@ -151,11 +149,7 @@ function globals.coroutine.wrap(body)
 end
 
 globals.os = {}
-function globals.os.clock()
-  local seconds, problem = host.clock()
-  if not seconds then error({err = problem}, 0) end
-  return seconds
-end
+function globals.os.clock() return host.clock() end
 
 -- redis ----------------------------------------------------------------------------------------------
 
@@ -163,14 +157,8 @@ local redis = {
   LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
   REPL_NONE = 0, REPL_AOF = 1, REPL_SLAVE = 2, REPL_REPLICA = 2, REPL_ALL = 3,
 }
-
--- The version rises when a cluster is upgraded.
-local function version()
-  local text, number = host.version()
-  return {REDIS_VERSION = text, REDIS_VERSION_NUM = number}
-end
-changing[redis] = version
-globals.redis = protect(redis, function(_, name) return version()[name] end)
+redis.REDIS_VERSION, redis.REDIS_VERSION_NUM = host.version()
+globals.redis = protect(redis)
 globals.server = globals.redis         -- Valkey's name
 
 local function words(...)

@@ -1,6 +1,6 @@
 """What members tell each other about their Sentinels. On the bus it is JSON, as the body of a frame `s`.
 
-From cluster version 2 on, such a frame may instead tell the sender's read port: "r" and its digits.
+Such a frame may instead tell the sender's read port: "r" and its digits.
 """
 
 import json

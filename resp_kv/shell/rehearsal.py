@@ -16,8 +16,7 @@ OPTION = "--test-config"
 TIMEOUT_S = 60
 SECRETS_VARIABLE = "RESP_KV_SECRETS_IN_USE"        # their digests, for the trial
 CUT_OFF = ("other nodes still use a cluster-secret that this configuration lacks, so they would refuse this "
-           "node. Keep it as cluster-old-secret until all nodes have the new one, which needs cluster "
-           "version 2 (docs/security.md)")
+           "node. Keep it as cluster-old-secret until all nodes have the new one (docs/security.md)")
 
 
 async def rehearse(piped, secrets=()):

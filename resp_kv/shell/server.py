@@ -221,7 +221,6 @@ class Server:
         if folder.st_mode & 0o077 and folder.st_uid == os.geteuid():     # a pod's volume belongs to root
             log.warning("other users of this machine can look into %s: chmod 700 it", self.directory)
         store = EngineStore(self.engine)
-        store.allow_patches(not self.config.get("cluster-enabled"))        # or else by the cluster version
         if not self.config.get("cluster-enabled"):
             refuse_member(self.directory, store)
         self.identity = Identity(self.directory, databases_at_start(

@@ -7,7 +7,6 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-from cluster.placement.cluster_version import NEWEST
 from tests.e2e.process_group import BOB, NOT_CONFIRMED, Group
 from tests.e2e.server import eventually
 
@@ -107,16 +106,15 @@ def test_a_dead_process_does_not_fail_a_change(group):
 
 
 @pytest.mark.parametrize("sharing, has_aclfile", [
-    ("yes", False), ("waiting", True),
-    pytest.param("yes", True, marks=pytest.mark.long), pytest.param("waiting", False, marks=pytest.mark.long),
+    ("yes", False), ("yes", True),
     pytest.param("standalone", True, marks=pytest.mark.long)])
 def test_revoked_logins_stay_revoked_until_the_server_forgets_them(tmp_path, sharing, has_aclfile):
     users = [BOB, "user eve on >pw +@all"]
     (tmp_path / "users.acl").write_text("\n".join(users))
     lines = [f"aclfile {tmp_path}/users.acl"] if has_aclfile else users
-    mode = {"waiting": "cluster-version 3", "standalone": "cluster-standalone yes"}.get(sharing, "")
+    mode = "cluster-standalone yes" if sharing == "standalone" else ""
     with Group(tmp_path, "# a comment", "write-request-timeout 60000", mode, *lines) as group:
-        eventually(lambda: group.sharing() == ["waiting" if sharing == "waiting" else "yes"] * 2)
+        eventually(lambda: group.sharing() == ["yes"] * 2)
         assert group.own(1).acl_deluser("eve") == 1
         assert group.own(1).config_set("hz", 20)
         assert group.own(2).config_rewrite() and (not has_aclfile or group.own(2).acl_save())
@@ -139,9 +137,8 @@ def test_revoked_logins_stay_revoked_until_the_server_forgets_them(tmp_path, sha
         assert [client.acl_users() for client in group.each()] == [["bob", "default"]] * 2
 
 
-@pytest.mark.parametrize("version", [3, NEWEST])
-def test_a_frozen_process_is_named_and_catches_up_before_it_serves(tmp_path, version):
-    with Group(tmp_path, BOB, f"cluster-version {version}", "write-request-timeout 1000") as group:
+def test_a_frozen_process_is_named_and_catches_up_before_it_serves(tmp_path):
+    with Group(tmp_path, BOB, "write-request-timeout 1000") as group:
         one, frozen = group.own(1), group.pids()[1]
         os.kill(frozen, signal.SIGSTOP)
         try:
@@ -174,11 +171,10 @@ def test_two_machines_share_users_and_encodings_only(tmp_path):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("version", [3, NEWEST])
-def test_a_missed_save_is_no_edit_but_that_of_an_operator_is(tmp_path, version):
+def test_a_missed_save_is_no_edit_but_that_of_an_operator_is(tmp_path):
     file = tmp_path / "users.acl"
     file.write_text(BOB)
-    with Group(tmp_path, f"aclfile {file}", f"cluster-version {version}") as group:
+    with Group(tmp_path, f"aclfile {file}") as group:
         one, killed = group.own(1), group.pids()[1]
         assert one.config_set("user-consistency", "bob READ ONE")
         os.kill(killed, signal.SIGSTOP)

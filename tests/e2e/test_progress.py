@@ -18,9 +18,8 @@ FIGURES = r" is copying its data from the others: [\d.]+ .B of about [\d.]+ MB, 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", [pytest.param("1", marks=pytest.mark.long), "2"])
-def test_a_refill_shows_its_bytes_rate_and_time_left(tmp_path, version):
-    with Cluster(tmp_path, *FEW_PARTITIONS, "--cluster-version", version) as cluster:
+def test_a_refill_shows_its_bytes_rate_and_time_left(tmp_path):
+    with Cluster(tmp_path, *FEW_PARTITIONS) as cluster:
         pipe = cluster[0].client().pipeline(transaction=False)
         for number in range(KEYS):
             pipe.set(number, random.randbytes(VALUE_BYTES))

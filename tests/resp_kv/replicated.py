@@ -122,7 +122,7 @@ class Replicated(plain.Nodes):
 
     def connect(self, source, target):
         """Tell both ends of a new connection."""
-        self.nodes[source].member.on_outgoing_up(target, object(), self.generation)
+        self.nodes[source].member.on_outgoing_up(target, object())
         self.nodes[target].member.on_incoming_up(source)
 
     def disconnect(self, source, target):

@@ -5,7 +5,6 @@ working as a replica.
 """
 
 from cluster.members.detector import DOWN, UNREACHABLE, UP
-from tests.cluster.topology import changed
 from tests.resp_kv.mapped import FIRST_CLUSTER_PORT, Mapped
 
 DETECTION_MS = 4000
@@ -62,11 +61,6 @@ class Restarting(Mapped):
                 node.whole.membership.detector.states[member] = state
                 node.member.on_change(member, state)
         self.run()
-
-    def use_version(self, version):
-        for node in self.nodes:
-            membership = node.whole.membership
-            membership.document = changed(membership.document, cluster_version=version)
 
     def masters(self):
         """Return the master of each partition, on which all running nodes have to agree."""

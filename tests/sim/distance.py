@@ -1,11 +1,10 @@
 """Data centres that are 2 to 300 ms apart, among the faults of the other scenarios.
 
 `--distant` adds them to any scenario. The scenario `distant` draws one of the others for each seed, and
-begins a quarter of its runs at an older cluster version: that of the release before, or the last one without
-a log across data centres. The checkers stay as they are.
+begins a quarter of its runs at the cluster version of the release before. The checkers stay as they are.
 """
 
-from cluster.placement.cluster_version import NEWEST, ONE_LOG_ACROSS_CENTRES
+from cluster.placement.cluster_version import OLDEST
 from tests.sim.clock import stream
 
 ROUND_TRIPS_MS = (2, 10, 30, 70, 70, 120, 200, 300)
@@ -13,7 +12,6 @@ JITTERS = (0, 0.1, 0.3)
 PATTERNS = ("abc", "ab", "abb")            # which the nodes' data centres repeat
 WRITE_TIMEOUT_MS = 2000                    # the product's default
 UPGRADING_SHARE = 0.25
-FIRST_VERSIONS = (ONE_LOG_ACROSS_CENTRES - 1, NEWEST - 1)
 WEIGHTS = {"": 6, "tempest": 4, "transactions": 4, "centres": 4, "whole": 4, "failover": 1, "waiting": 2,
            "elements": 1, "growth": 1, "hedged": 1, "serial": 1, "swap": 1, "swept": 1, "shipped": 1,
            "wiped": 1, "scans": 1, "tracking": 1, "expiry": 1, "messages": 1, "watches": 1,
@@ -38,5 +36,5 @@ def distant(scenarios, seed):
     [name] = random.choices(list(WEIGHTS), WEIGHTS.values())
     options = make_distant(scenarios[name](seed))
     if random.random() < UPGRADING_SHARE:
-        options.first_version = min(options.first_version, random.choice(FIRST_VERSIONS))
+        options.first_version = OLDEST
     return options

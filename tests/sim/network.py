@@ -214,7 +214,7 @@ class Network:
         self.time_handshake(link.source, link.target)
         self.tell(link, True)
         opener, link.acceptor = self.world.machines[link.source].node, peer.node
-        opener.deliver(opener.member.on_outgoing_up, link.target, link.epoch, peer.generation)
+        opener.deliver(opener.member.on_outgoing_up, link.target, link.epoch)
         peer.node.deliver(peer.node.member.on_incoming_up, link.source)
 
     def time_handshake(self, one, other):

@@ -5,7 +5,6 @@ In `run`, node 2 is far from the two other replicas. Node 3 is near it, and has 
 
 import pytest
 
-from cluster.placement.cluster_version import NEWEST
 from cluster.timing import timers
 from tests.sim.checkers import Violation
 from tests.sim.history import OPEN, UNKNOWN
@@ -38,11 +37,10 @@ def stuck_write(world, writer):
     return write
 
 
-@pytest.mark.parametrize("first_version", [NEWEST, 3])
 @pytest.mark.parametrize("writer", [2, 3])
-def test_a_set_that_is_turned_down_is_shown_only_after_its_last_stamp(writer, first_version):
+def test_a_set_that_is_turned_down_is_shown_only_after_its_last_stamp(writer):
     with reaching(WAITS):
-        run(lambda world: turned_down(world, writer), first_version=first_version)
+        run(lambda world: turned_down(world, writer))
 
 
 def test_without_the_wait_it_takes_effect_again(monkeypatch):

@@ -5,9 +5,8 @@ from collections import Counter
 import pytest
 
 from cluster.placement.cluster_version import NEWEST
-from resp_kv.routing.execute.plain_writes import PlainWriteLog
 from tests.sim.named import SCENARIOS
-from tests.sim.run import command_of, run_many, world_of
+from tests.sim.run import command_of, run_many
 from tests.sim.serving import ServingNode
 from tests.sim.upgrade import OLDER_VERSIONS
 
@@ -24,24 +23,6 @@ def test_nodes_of_both_versions_serve_one_key_side_by_side(monkeypatch, version)
     monkeypatch.setattr(ServingNode, "request_arrives", count)
     assert list(run_many(0, 3, "register", 1, first_version=version)) == []
     assert calls[version] > 0 and calls[NEWEST] > 0
-
-
-def test_overtaken_sets_of_one_run_take_both_ways(monkeypatch):
-    answers, accepts = set(), PlainWriteLog.accepts
-
-    def note(log, request):
-        answers.add(is_accepted := accepts(log, request))
-        return is_accepted
-
-    monkeypatch.setattr(PlainWriteLog, "accepts", note)
-    for seed in range(0, 100, 10):         # the layout `clean`, where only the version keeps one from the log
-        answers.clear()
-        options = SCENARIOS["register"](seed)
-        options.first_version = 1
-        world_of(options).run()
-        if len(answers) == 2:
-            return
-    pytest.fail("no run of ten has both")
 
 
 def test_a_failing_seed_would_be_replayed_with_its_upgrade():

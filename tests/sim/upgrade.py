@@ -1,20 +1,18 @@
 """A cluster that begins at an older cluster version, and is raised to the newest while clients work.
 
-`--upgrade-from VERSION` adds that to any scenario, and the scenarios `mixed*` (named.py) draw the version.
+`--upgrade-from VERSION` adds that to any scenario, as the scenarios `mixed*` (named.py) do.
 The operator asks just before a fault begins. All members have promised by then, which
 tests/cluster/topology/test_upgrade.py covers. The new document is lost on its way to some members for up to
 a second, so nodes of both versions serve the same keys meanwhile.
 
-In `whole`, clients then also send KV.SET, which takes another way from version 3 on.
 All nodes run today's code. `make test-upgrade` has real nodes of the release before.
 """
 
 from functools import partial
 
 from cluster.members.gossip_format import DOCUMENT, decode_document
-from cluster.placement.cluster_version import NEWEST, OLDEST, ONE_LOG_ACROSS_CENTRES
+from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.topology.changes import upgraded
-from tests.sim.clock import stream
 
 OLDER_VERSIONS = range(OLDEST, NEWEST)
 BEFORE_FAULT_MS = (0, 10, 50, 200)
@@ -23,9 +21,9 @@ AGAIN_MS = 300
 
 
 def mixed(scenario, seed):
-    """Return the options of a scenario's seed with an upgrade from any older version."""
+    """Return the options of a scenario's seed with an upgrade from the version before."""
     options = scenario(seed)
-    options.first_version = stream(seed, "first version").choice(OLDER_VERSIONS)
+    options.first_version = OLDEST
     return options
 
 
@@ -67,13 +65,6 @@ class Upgrade:
             self.epoch = document.epoch
             self.due_ms = {machine.number: self.loop.now_ms + self.random.choice(DELAYS_MS)
                            for machine in self.world.machines}
-
-    def has_one_log(self):
-        """Return whether all nodes order a whole database at QUORUM, which data centres wait for."""
-        options = self.world.options
-        return not options.dcs or options.first_version >= ONE_LOG_ACROSS_CENTRES or all(
-            machine.document is not None and machine.document.cluster_version >= ONE_LOG_ACROSS_CENTRES
-            for machine in self.world.in_service)
 
     def delay_ms(self, member, epoch):
         """Return for how long the document of an epoch does not reach a member yet."""

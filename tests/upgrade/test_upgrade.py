@@ -7,12 +7,7 @@ import shutil
 import pytest
 import redis
 
-from cluster.placement.cluster_version import (
-    JSON_DOCUMENTS,
-    NEWEST,
-    PATCHES,
-    TRANSACTIONS_ACROSS_SLOTS,
-)
+from cluster.placement.cluster_version import NEWEST
 from resp_kv import __version__
 from tests.e2e import forking
 from tests.e2e.server import ROOT, eventually
@@ -92,14 +87,14 @@ def test_upgrade_go_back_upgrade_again_and_raise_the_version(tmp_path, release, 
                           *options, release=release) as cluster:
         for database in databases:
             cluster[0].client(db=database).hset("large", mapping=LARGE)
-        long_value = LongDocument if cluster_version >= JSON_DOCUMENTS else LongText
-        more = [AcrossSlots] if cluster_version >= TRANSACTIONS_ACROSS_SLOTS else []
+        long_value = LongDocument if cluster_version >= 3 else LongText
+        more = [AcrossSlots] if cluster_version >= 4 else []
         with Loads(cluster.nodes, databases, long_value, more) as loads:
             upgrade = Upgrade(cluster, loads)
             loads.go_on()
             upgrade_and_go_back(upgrade, cluster_version)
             upgrade_with_faults(upgrade)
-            assert any(map(has_patches, cluster.nodes)) == (cluster_version >= PATCHES)
+            assert any(map(has_patches, cluster.nodes)) == (cluster_version >= 3)
             raise_the_version(upgrade)
         assert loads.errors() == []
         for node in cluster.nodes:

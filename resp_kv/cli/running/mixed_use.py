@@ -9,7 +9,6 @@ Nodes before release 0.5.0 do not tell what their clients have done.
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from cluster.placement.cluster_version import OLDEST, ONE_LOG_ACROSS_CENTRES
 from cluster.quorum.levels import LOCAL, code_of, is_majority, text_of
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.running.advice import ASK_S
@@ -21,8 +20,6 @@ LATELY_MINUTES = 10
 HARM = "two clients can get the same lock, job or number"
 REMEDY = ("Let all writers of a database use QUORUM (write-consistency, user-consistency or KV.CONSISTENCY), "
           "or give the local writers of each data centre a database of their own")
-BEFORE_UPGRADE = ("until the cluster is upgraded, use level SERIAL for {}. With copies in several data "
-                  "centres, plain GET and SET go around the leader at other levels")
 
 Writers = dict[str | None, list[str]]      # by the data centre of their log; None is that over all replicas
 
@@ -49,11 +46,10 @@ def of_mixed_use(sight: Sight, nodes: Nodes) -> tuple[list[str], list[str]]:
                 rows = {row["database"]: row for row in connection.ask("KV.LEADERS")
                         if len(set(map(dcs.get, row.get("replicas", ())))) > 1}
             witnesses.append(Witness(address, dcs[address], node["settings"], rows))
-    version = max([int(info.get("cluster_version", OLDEST)) for info in sight.told.values()], default=OLDEST)
-    return of_witnesses(witnesses, version)
+    return of_witnesses(witnesses)
 
 
-def of_witnesses(witnesses: Sequence[Witness], cluster_version: int) -> tuple[list[str], list[str]]:
+def of_witnesses(witnesses: Sequence[Witness]) -> tuple[list[str], list[str]]:
     """Their rows are those of the whole databases with copies in several data centres."""
     rows = {database: row for witness in witnesses for database, row in witness.rows.items()}
     if not rows:
@@ -69,8 +65,6 @@ def of_witnesses(witnesses: Sequence[Witness], cluster_version: int) -> tuple[li
     if len(writers := configured_writers(witnesses, max(len(row["replicas"]) for row in rows.values()))) > 1:
         remarks.append(f"the configured levels allow mixed use of {databases}, in which {HARM}. They write "
                        f"through {described(writers)}. {REMEDY}")
-    if cluster_version < ONE_LOG_ACROSS_CENTRES:
-        remarks.append(BEFORE_UPGRADE.format(databases))
     return findings, remarks
 
 

@@ -61,7 +61,7 @@ def whole_databases(adviser: Adviser) -> list[int]:
 
 
 def of_settings(nodes: Nodes, layout: Layout) -> tuple[list[str], list[str]]:
-    findings, remarks = list(of_fallbacks(nodes, layout)), list(of_limits(nodes, layout))
+    findings, remarks = list(of_fallbacks(nodes)), list(of_limits(nodes, layout))
     remarks += of_readers(nodes, layout)
     weakened = [*of_levels(nodes, layout), *of_users(nodes, layout)]
     if layout.copies == 1 < layout.members:
@@ -70,15 +70,11 @@ def of_settings(nodes: Nodes, layout: Layout) -> tuple[list[str], list[str]]:
     return (findings + weakened, remarks) if layout.is_standalone else (findings, weakened + remarks)
 
 
-def of_fallbacks(nodes: Nodes, layout: Layout) -> Iterator[str]:
+def of_fallbacks(nodes: Nodes) -> Iterator[str]:
     sloppy = [node for node in nodes if node["settings"].get("sloppy-quorum") == "yes"]
     if where := places_by_value(sloppy, DIRECTIVE).get("yes"):
         yield (f"{DIRECTIVE} is yes on {where}, so with more nodes than copies {BROKEN}: {SPLIT}. "
                "Set it to no")
-    for node in sloppy if layout.members > layout.copies else ():
-        if DIRECTIVE not in node["settings"]:
-            yield (f"{node['address']} runs release {node['version']}, which counts fallbacks in every "
-                   f"database, so {BROKEN}: {SPLIT}. Update that node, or set sloppy-quorum no until then")
 
 
 def of_levels(nodes: Nodes, layout: Layout) -> Iterator[str]:

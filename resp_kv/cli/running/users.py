@@ -5,7 +5,6 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from cluster.placement.cluster_version import SHARED_USERS
 from resp_kv.cli.asking import Connection, LoginRefused
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.running.status import ASK_S, Sight
@@ -31,11 +30,7 @@ def of_users(sight: Sight, nodes: Sequence[Mapping[str, Any]], password: str) ->
             except Failure as failure:
                 unchecked.append(f"the users of {address} were not compared: {failure}")
     findings = [*of_differences(sight, lists), *of_empty_files(sight), *of_missing_users(levels, lists)]
-    waiting = list(of_waiting(sight))
-    # An upgrade may stay unfinished for as long as the operator likes, and that is no fault.
-    if any(int(info.get("cluster_version", SHARED_USERS)) < SHARED_USERS for info in sight.told.values()):
-        return findings, waiting + unchecked
-    return findings + waiting, unchecked
+    return [*findings, *of_waiting(sight)], unchecked
 
 
 def of_differences(sight: Sight, lists: Mapping[str, UserList]) -> Iterator[str]:

@@ -11,7 +11,6 @@ from resp_kv.commands.permission import described
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.commands.table import arg, command, container, row_of
 from resp_kv.errors import CommandError
-from resp_kv.node.legacy import disconnect_named, is_upgraded
 from resp_kv.resp.values import OK
 from resp_kv.users.catalogue import CATEGORIES
 from resp_kv.users.files import UsersError
@@ -208,8 +207,6 @@ def load(client, args):
 def load_text(node, text):
     node.users.load(text)
     node.missing_users.report()
-    if not is_upgraded(node):
-        disconnect_named(node.users)
     if node.shared_users:
         node.shared_users.loaded()
     elif node.user_sharing:

@@ -4,7 +4,6 @@ from functools import partial
 
 from resp_kv.commands.connections.client import TYPE_ARGUMENTS, age_s, type_given, type_of
 from resp_kv.commands.help import help_command, wrong_subcommand
-from resp_kv.commands.legacy.version_gate import require
 from resp_kv.commands.other_nodes import for_their_clients
 from resp_kv.commands.parsing import INT64_MAX, integer, integer_or_none
 from resp_kv.commands.table import arg, command
@@ -77,7 +76,6 @@ def kill_filters(client, words):
         elif name == b"USER":
             filters["user"] = known_user(client, value)
         elif name == b"MAXAGE":
-            require(client, "CLIENT KILL with MAXAGE")
             filters["maxage"] = positive_age(value)
         elif name == b"SKIPME" and value.lower() in (b"yes", b"no"):
             skip_me = value.lower() == b"yes"

@@ -7,12 +7,13 @@ in `resp_kv_version`.
 
 from functools import partial
 
+from resp_kv import REDIS_VERSION
 from resp_kv.commands.connections import ping
 from resp_kv.commands.connections.transactions import end
 from resp_kv.commands.parsing import check_attribute, database_index, integer_or_none
 from resp_kv.commands.permission import note
 from resp_kv.commands.read_port import is_on_read_port
-from resp_kv.commands.server.modules import modules_of
+from resp_kv.commands.server.modules import JSON_MODULE
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import OK, Simple
@@ -134,12 +135,12 @@ def hello(client, args):
         client.resp = version
     return {
         "server": "redis",
-        "version": client.node.redis_version,
+        "version": REDIS_VERSION,
         "proto": client.resp,
         "id": client.id,
         "mode": client.node.mode,
         "role": "replica" if is_on_read_port(client) else "master",
-        "modules": modules_of(client.node),
+        "modules": [JSON_MODULE],
         "resp_kv_version": client.node.version,
     }
 

@@ -2,14 +2,13 @@
 
 While memory is short they wait in a spool (resp/buffered.pyx)."""
 
-from resp_kv.commands.row cimport BY_SHA, GATED, KEYS, ONE_KEY, SCATTER
+from resp_kv.commands.row cimport BY_SHA, KEYS, ONE_KEY, SCATTER
 from resp_kv.commands.scripts.cache cimport Pins, new_pins
 from resp_kv.node.traffic cimport Traffic
 from resp_kv.resp.buffered cimport note_capacity
 
 import marshal
 
-from resp_kv.commands.legacy.version_gate import check_command
 from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.errors import CommandError
 from resp_kv.resp.client_spool import ClientSpool
@@ -61,8 +60,6 @@ cdef class Transaction:
         if row.demand is not None and row.demand(args).named:
             raise CommandError("ERR LEVEL, R, W and TIMEOUT are not possible inside a transaction: it "
                                "has the levels of its connection (KV.CONSISTENCY)")
-        if row.traits & GATED:
-            check_command(client, row.name, args)
         if row.traits & BY_SHA and not self.broken:
             pin_script(self, client.node, args[1])
         self.commands.append((row, args))

@@ -5,7 +5,6 @@ from functools import partial, wraps
 from typing import Any
 
 from cluster.collections.document import Document
-from resp_kv.commands.legacy.version_gate import require_documents
 from resp_kv.commands.table import arg, command
 from resp_kv.documents.editing import Change, Result
 from resp_kv.documents.paths import ROOTS, Path, path_of
@@ -95,7 +94,6 @@ def json_command(name: str, *, flags: str, **fields: Any) -> Callable[[Body], Bo
     def register(body: Body) -> Body:
         @wraps(body)
         def handler(client: Any, args: list[bytes]) -> object:
-            require_documents(client)
             return body(Request(client, args))
 
         row(f"json.{name}", flags=flags, group="json", acl_categories=categories, **fields)(handler)

@@ -16,7 +16,6 @@ from resp_kv.commands import parsing
 from resp_kv.commands.hashes.field_options import DEADLINE_MS_MAX
 from resp_kv.commands.json.access import budget_of
 from resp_kv.commands.keys.stream_values import content_of, stream_in
-from resp_kv.commands.legacy.version_gate import check_documents
 from resp_kv.commands.limits import check_pair
 from resp_kv.commands.strings.registers import SKETCH_BYTES, is_sketch
 from resp_kv.commands.table import KEY, arg, command
@@ -82,7 +81,6 @@ def _value_in(client, key, payload):
         if name := skip_unsupported(reader, kind):
             raise CommandError(f"{BAD_FORMAT}: resp-kv does not have the type {name}")
         if kind == MODULE:
-            check_documents(client.node)
             return Document.of(document_in(reader, budget_of(client), partial(check_pair, client, key)))
         return _collection_in(client, key, kind, reader)
     except StructError:

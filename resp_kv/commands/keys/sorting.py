@@ -13,14 +13,12 @@ from cluster.placement.databases import is_whole
 from cluster.placement.keys import KEY_BYTES_MAX, slot_of
 from cluster.storage.named_handle import field_of
 from resp_kv.commands import elements, parsing
-from resp_kv.commands.legacy.version_gate import refusal_of
 from resp_kv.commands.permission import reads_all_keys
 from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.table import KEY, arg, family, row_of
 from resp_kv.commands.whole_values import whole_value
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.messages.misses import lookups_of
-from resp_kv.node.legacy import is_upgraded
 from resp_kv.resp.doubles import bound
 
 NOT_ON_A_CLUSTER = ("ERR {} option of SORT denied in Cluster mode when keys formed by the pattern may be in "
@@ -82,8 +80,6 @@ def check_elsewhere(client, option, pattern, args):
     if b"*" in pattern and client.node.cluster_enabled and not is_whole(client.keyspace.database):
         if not stays_in_slot(pattern, slot_of(args[1])):
             raise CommandError(NOT_ON_A_CLUSTER.format(option))
-        if not is_upgraded(client.node):
-            raise CommandError(refusal_of(f"SORT with a {option} pattern in a spread database"))
     if not reads_all_keys(client, row_of(args), args):
         raise CommandError(NOT_ALLOWED.format(option))
 

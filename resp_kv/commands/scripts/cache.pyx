@@ -3,7 +3,7 @@
 Each *origin* has a pool, from which the least recently used script goes first:
 
     EVALUATED      came with EVAL, here or at another node. These give way to the loaded ones
-    UNSPECIFIED    came from another node below cluster version 4, whose frames do not tell the origin
+    UNSPECIFIED    passed on by a node of release 0.5.0, which got it before frames told the origin
     LOADED         came with SCRIPT LOAD. These go only when they alone exceed the limits
 
 A script only ever moves down this list. The newest of a pool stays, whatever its size.

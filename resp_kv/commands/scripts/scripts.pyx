@@ -9,18 +9,13 @@ from resp_kv.commands.call cimport DONE, compiled, word, words
 from resp_kv.resp.numbers cimport parse_integer
 from resp_kv.resp.parser cimport Arg
 
-import time
-from functools import partial
-
 from cluster.errors import NeedsDisk
-from resp_kv.commands.legacy.version_gate import refusal_of
 from resp_kv.commands.read_port import refusal_of_write_flag, was_made_read_only
 from resp_kv.commands.scripts.cache import EVALUATED, LOADED
 from resp_kv.commands.scripts.compiled import CompiledScripts
 from resp_kv.commands.scripts.run import KILLED
 from resp_kv.commands.scripts.shelf import NO_SCRIPTS, shelf_of
 from resp_kv.errors import CommandError, NotAnInteger, ScriptKilled
-from resp_kv.node.legacy import is_upgraded
 from resp_kv.resp.values import Encoded
 from resp_kv.scripting.lua import Lua, ScriptFailed
 
@@ -39,7 +34,7 @@ cdef class Scripts:
     """`shelf` has their texts."""
 
     def __init__(self, shelf, Traffic traffic):
-        self.shelf, self.traffic, self.lua = shelf, traffic, Lua(shelf.node, partial(clock_of, shelf.node))
+        self.shelf, self.traffic, self.lua = shelf, traffic, Lua()
         self.execute_in_lua = self.lua.state.execute
         self.cache = shelf.scripts
         self.compiled = CompiledScripts(self.lua)
@@ -161,11 +156,6 @@ cdef class Scripts:
         """Everywhere."""
         self.shelf.forget_scripts()
         self.shelf.tell(NO_SCRIPTS)
-
-
-def clock_of(node):
-    """Return what os.clock gives, the seconds of processor time; or None, and why a script may not ask."""
-    return time.process_time() if is_upgraded(node) else (None, refusal_of("os.clock").encode())
 
 
 def with_text(args, text):

@@ -10,7 +10,7 @@ by then. So a node remembers the changes that only other nodes have told it, and
 
     between nodes   "l" and a name: stamp:u64, then the code, nothing if it is deleted
                     "k": the text of a loaded script     "e": that of an EVAL
-                    "s": either, below cluster version 4     "x": forget all scripts
+                    "s": one of unspecified origin (cache.pyx)     "x": forget all scripts
 """
 
 import logging
@@ -18,7 +18,6 @@ import re
 from functools import partial
 from struct import pack, unpack_from
 
-from cluster.placement.cluster_version import SCRIPT_ORIGINS
 from resp_kv.commands.scripts.cache import EVALUATED, LOADED, UNSPECIFIED, ScriptCache
 from resp_kv.errors import CommandError
 from resp_kv.messages.channels import CODE_KIND
@@ -109,10 +108,7 @@ class Shelf:
         if self.node.relay is None:
             return
         if script.origin == LOADED or len(script.text) <= GREETING_BYTES_MAX:
-            self.tell(self.key_of(script), script.text)
-
-    def key_of(self, script):
-        return SCRIPT_KEYS[script.origin if self.node.cluster_version >= SCRIPT_ORIGINS else UNSPECIFIED]
+            self.tell(SCRIPT_KEYS[script.origin], script.text)
 
     def latest_scripts(self):
         """Return [(key, body), ...] for a new connection. Loaded scripts get its room first."""
@@ -120,7 +116,7 @@ class Shelf:
         for script in reversed(self.scripts.in_order()):
             if len(script.text) <= room:
                 room -= len(script.text)
-                chosen.append((self.key_of(script), script.text))
+                chosen.append((SCRIPT_KEYS[script.origin], script.text))
         return chosen[::-1]
 
     def fit(self, limit_bytes):

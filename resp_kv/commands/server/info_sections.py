@@ -12,11 +12,12 @@ import resource
 import sys
 
 from cluster.standing.centres import centres_of
+from resp_kv import REDIS_VERSION
 from resp_kv.commands.cluster.cluster import cluster_state
 from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.commands.server.introspection import every_row
-from resp_kv.commands.server.modules import modules_of
+from resp_kv.commands.server.modules import JSON_MODULE
 from resp_kv.commands.server.server import last_save_s
 from resp_kv.config.addresses import client_port
 from resp_kv.resp.pool import count_spare_bytes
@@ -30,7 +31,7 @@ STATE_FIELDS = ("cluster_state", "cluster_slots_assigned", "cluster_known_nodes"
 def server(node):
     uptime_s = (node.monotonic_ms - node.started_ms) // 1000
     return [
-        ("redis_version", node.redis_version), ("resp_kv_version", node.version),
+        ("redis_version", REDIS_VERSION), ("resp_kv_version", node.version),
         ("redis_git_sha1", "00000000"), ("redis_git_dirty", 0), ("redis_build_id", "0"),
         ("redis_mode", node.mode),
         *process(), ("process_id", os.getpid()), ("process_supervised", "no"),
@@ -266,8 +267,8 @@ def hotkeys(node):
 
 
 def modules(node):
-    return [("module", {"name": module["name"], "ver": module["ver"], "api": 1, "filters": 0, "usedby": "[]",
-                        "using": "[]", "options": "[]"}) for module in modules_of(node)]
+    return [("module", {"name": JSON_MODULE["name"], "ver": JSON_MODULE["ver"], "api": 1, "filters": 0,
+                        "usedby": "[]", "using": "[]", "options": "[]"})]
 
 
 def commandstats(node):

@@ -5,7 +5,6 @@ from functools import partial
 
 from resp_kv.commands.help import help_command
 from resp_kv.commands.key_access import SHARD_CHANNELS, CountedKeys, flags_in, specs_of
-from resp_kv.commands.legacy.version_gate import is_offered
 from resp_kv.commands.server.command_docs import documentation
 from resp_kv.commands.table import COMMANDS, arg, command, row_of
 from resp_kv.errors import CommandError, SyntaxFault
@@ -26,12 +25,7 @@ NAMES = [arg("command-name", "string", flags=["optional", "multiple"])]
     summary="Describes every command: arity, flags, key positions, subcommands.",
 )
 def every_command(client, args):
-    return [described(row) for row in offered(client).values()]
-
-
-def offered(client):
-    """Return the command table without what has to wait for the cluster version."""
-    return {name: row for name, row in client.node.commands.items() if is_offered(client.node, row.name)}
+    return [described(row) for row in client.node.commands.values()]
 
 
 COMMANDS[b"command"].is_container = True        # and, alone among them, runs by itself
@@ -39,7 +33,7 @@ COMMANDS[b"command"].is_container = True        # and, alone among them, runs by
 
 @command_command("command|count", arity=2, since="2.8.13", summary="How many commands there are.")
 def count(client, args):
-    return len(offered(client))
+    return len(client.node.commands)
 
 
 @command_command(
@@ -51,15 +45,14 @@ def count(client, args):
 def command_info(client, args):
     if len(args) == 2:
         return every_command(client, args)
-    return [None if row is None else described(row) for row in rows_named(client, args[2:])]
+    return [None if row is None else described(row) for row in rows_named(args[2:])]
 
 
-def rows_named(client, names):
+def rows_named(names):
     """The rows, None for what there is not. Raises CommandError where nobody needs so many."""
     if len(names) > NAMES_MAX:
         raise CommandError(f"ERR more than {NAMES_MAX} names in one call")
-    return [row if row is not None and is_offered(client.node, row.name) else None
-            for row in map(row_named, names)]
+    return list(map(row_named, names))
 
 
 def row_named(name):
@@ -92,7 +85,7 @@ def statuses(words):
     summary="Gives the documentation of the named commands, or of all.",
 )
 def command_docs(client, args):
-    rows = rows_named(client, args[2:]) if len(args) > 2 else offered(client).values()
+    rows = rows_named(args[2:]) if len(args) > 2 else client.node.commands.values()
     return {row.name: documentation(row) for row in rows if row is not None}
 
 
@@ -108,7 +101,7 @@ def command_docs(client, args):
 )
 def command_list(client, args):
     wanted = name_filter(args[2:]) if len(args) > 2 else (lambda row: True)
-    return [row.name for row in every_row(offered(client)) if wanted(row)]
+    return [row.name for row in every_row(client.node.commands) if wanted(row)]
 
 
 def every_row(commands):

@@ -4,7 +4,6 @@ since libraries look for that."""
 from functools import partial
 
 from resp_kv.commands.help import help_command
-from resp_kv.commands.legacy.version_gate import offers_documents
 from resp_kv.commands.table import arg, command, container
 from resp_kv.errors import CommandError
 
@@ -24,11 +23,7 @@ ARGUMENTS = arg("arg", "string", flags=["optional", "multiple"])
                complexity="O(N) where N is the number of loaded modules.",
                summary="Names the module of Redis whose commands are built in: ReJSON.")
 def module_list(client, args):
-    return modules_of(client.node)
-
-
-def modules_of(node):
-    return [JSON_MODULE] if offers_documents(node) else []
+    return [JSON_MODULE]
 
 
 def refused(name, arity, arguments, since="4.0.0"):

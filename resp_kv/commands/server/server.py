@@ -9,6 +9,7 @@ belief that they had renewed it (shell/storage/old_dump.py).
 
 from functools import partial
 
+from resp_kv import REDIS_VERSION
 from resp_kv.advice import about_old_dump
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.table import arg, command
@@ -53,7 +54,7 @@ def time(client, args):
 def lolwut(client, args):
     if len(args) >= 3 and args[1].upper() == b"VERSION":
         integer(args[2])
-    return Verbatim(f"{RING}\nRedis ver. {client.node.redis_version} (resp-kv {client.node.version})\n")
+    return Verbatim(f"{RING}\nRedis ver. {REDIS_VERSION} (resp-kv {client.node.version})\n")
 
 
 @admin_command(

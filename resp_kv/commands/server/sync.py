@@ -11,8 +11,6 @@ Redis, the right to run SYNC is the right to read all keys. shell/dumps makes an
 from collections.abc import Generator
 from typing import Any
 
-from cluster.placement.cluster_version import DUMPS
-from resp_kv.commands.legacy.version_gate import refusal_of
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.scripts.functions import functions_of
 from resp_kv.commands.server.server import value_of
@@ -39,8 +37,6 @@ def sync(client: Any, args: list[bytes]) -> Generator[int, None, object]:
         raise CommandError("ERR SYNC is not allowed on a connection that gets messages")
     if node.cluster_enabled and node.cluster is None:
         raise CommandError("CLUSTERDOWN this node has not joined a cluster yet")
-    if request.wants_keys and node.cluster_version < DUMPS:
-        raise CommandError(refusal_of("SYNC", DUMPS))
     libraries = list(functions_of(client).codes().values())
     yield from value_of(node.host.send_dump(client, request, libraries), "no dump was made: ", POLL_MS)
     client.close_after_reply()

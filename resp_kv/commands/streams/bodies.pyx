@@ -19,7 +19,6 @@ from resp_kv.commands.streams.packs cimport trimmed_roughly, within_limit
 
 from cluster.collections.stream import LEAST, MOST
 from cluster.errors import WrongType
-from resp_kv.commands.legacy.version_gate import require
 from resp_kv.commands.parsing import integer
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import NULL_ARRAY
@@ -180,7 +179,6 @@ cdef Options options_of(Call call, bint is_adding) except *:
                 raise CommandError("ERR The LIMIT argument must be >= 0.")
         elif options.references == NOT_CHOSEN and references_named(call, at) != NOT_CHOSEN:
             options.references = references_named(call, at)
-            require(call, f"the option {word(call, at).upper().decode()}")
         elif not is_adding:
             raise SyntaxFault()
         elif is_option(call, at, b"nomkstream"):

@@ -12,7 +12,6 @@ from functools import partial
 from typing import Any
 
 from resp_kv.commands import parsing
-from resp_kv.commands.legacy.version_gate import require
 from resp_kv.commands.streams import ids
 from resp_kv.commands.streams.entries import read, reference_options, stream_command
 from resp_kv.commands.table import KEY, arg
@@ -30,7 +29,6 @@ deleting_command: Callable[..., Callable[[Handler], Handler]] = partial(
 @deleting_command("xdelex", arity=-5, args=[KEY, reference_options(), IDS],
                   summary="Deletes entries, with a choice of what happens if consumer groups refer to them.")
 def xdelex(client: Any, args: list[bytes]) -> list[int]:
-    require(client, "XDELEX")
     stream = read(client, args)
     option, words = options_of(args, 2)
     if not stream.exists:
@@ -44,7 +42,6 @@ def xdelex(client: Any, args: list[bytes]) -> list[int]:
 @deleting_command("xackdel", arity=-6, args=[KEY, arg("group", "string"), reference_options(), IDS],
                   summary="Acknowledges entries for a group, and deletes them as XDELEX does.")
 def xackdel(client: Any, args: list[bytes]) -> list[int]:
-    require(client, "XACKDEL")
     stream = read(client, args)
     option, words = options_of(args, 3)
     group = stream.groups.get(args[2])

@@ -3,7 +3,6 @@
 from collections import Counter, defaultdict
 
 from cluster.collections.stream import LEAST, MOST, Stream
-from resp_kv.commands.legacy.version_gate import LAST_ENTRY, require
 from resp_kv.commands.limits import check_pair
 from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.streams import ids
@@ -54,7 +53,6 @@ def opened(client, options):
         if word == b"$":
             wanted.append(streams[key].last_id)
         elif word == b"+":
-            require(client, LAST_ENTRY)
             wanted.append(before_last_entry(streams[key]))
         elif word == b">":
             if options.group is None:

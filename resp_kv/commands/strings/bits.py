@@ -7,7 +7,6 @@ SETBIT, GETBIT and BITCOUNT are compiled altogether (bit_bodies.pyx).
 from functools import partial
 
 from resp_kv.commands import parsing
-from resp_kv.commands.legacy.version_gate import require_bit_operation
 from resp_kv.commands.strings import bit_bodies
 from resp_kv.commands.strings.bit_loops import AGAINST_OTHERS, combine, find_bit
 from resp_kv.commands.table import arg, command
@@ -130,7 +129,6 @@ def bitop(client, args):
     operation, target, sources = args[1].upper(), args[2], args[3:]
     if operation not in OPERATIONS:
         raise SyntaxFault()
-    require_bit_operation(client, operation)
     if operation == b"NOT" and len(sources) != 1:
         raise CommandError("ERR BITOP NOT must be called with a single source key.")
     if operation in AGAINST_OTHERS and len(sources) < 2:

@@ -25,7 +25,6 @@ from resp_kv.resp.numbers cimport parse_integer, write_number
 from resp_kv.resp.parser cimport Arg
 
 from cluster.errors import WrongType
-from resp_kv.commands.legacy.version_gate import require
 from resp_kv.commands.parsing import invalid_expire_time
 from resp_kv.commands.strings import long_double
 from resp_kv.commands.strings.comparing import holds
@@ -221,7 +220,6 @@ cdef int msetex(Call call) except -1:
     cdef Py_ssize_t i
     cdef int answer
     cdef bint is_pending = False, is_refused = False
-    require(call, "MSETEX")
     if not parse_integer(argv[1].text, argv[1].size, &count) or not 1 <= count <= INT32_MAX:
         raise CommandError("ERR invalid numkeys value")
     cdef Py_ssize_t end = 2 + 2 * count

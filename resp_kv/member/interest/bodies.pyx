@@ -65,25 +65,20 @@ def decoded_changes(bytes body not None):
 
 
 def encoded_counts(topics, dict listeners, dict began_ms):
-    """`listeners` are those of the Channels. With None for `began_ms`, the counts have no times."""
-    cdef list lines = [], line
+    """`listeners` are those of the Channels."""
+    cdef list lines = []
     for topic in topics:
         kind, name = topic
-        line = [LETTERS[kind], name, b"%d" % len(listeners[kind].get(name, ()))]
-        if began_ms is not None:
-            line.append(b"%d" % began_ms.get(topic, 0))
-        lines.append(line)
+        count = len(listeners[kind].get(name, ()))
+        lines.append([LETTERS[kind], name, b"%d" % count, b"%d" % began_ms.get(topic, 0)])
     return encoded_commands(lines)
 
 
-def decoded_counts(bytes body, *, bint has_times):
+def decoded_counts(bytes body):
     """Raises BadFrame."""
     try:
         lines, used = decoded_commands(body)
-        if has_times:
-            found = [(KINDS[letter], name, int(count), int(at_ms)) for letter, name, count, at_ms in lines]
-        else:
-            found = [(KINDS[letter], name, int(count), 0) for letter, name, count in lines]
+        found = [(KINDS[letter], name, int(count), int(at_ms)) for letter, name, count, at_ms in lines]
     except (ProtocolError, ValueError, KeyError) as error:
         raise BadFrame(f"damaged counts of listeners: {error}") from None
     if used != len(body) or [line for line in found if line[2] < 0]:

@@ -1,16 +1,15 @@
 """Each node tells the others how many of its clients listen to each channel and pattern.
 
-The counts serve PUBSUB and the reply of PUBLISH. From cluster version 4 on, they also decide where a message
-goes (outbox.py). A new connection begins with a *listing* of all counts, and only changes follow. A listing
-that does not fit into its connection goes on at the next tick.
+The counts serve PUBSUB and the reply of PUBLISH, and decide where a message goes (outbox.py). A new
+connection begins with a *listing* of all counts, and only changes follow. A listing that does not fit into
+its connection goes on at the next tick.
 
     B   with INTEREST_KIND (relay.py), body: RESP arrays of a letter for the kind, the name, the count, and
         the sender's time at which the name got its first listener
         key FIRST, MORE, LAST or ALL: these parts of a listing, or all of it
         key of two numbers, with a space between them: changes. Their confirmations wait for the receiver for
         at least the first, in milliseconds. The second is the sender's hardware clock (lateness.py)
-    B   with COUNT_KIND, below cluster version 4: the same without times. The key ALL begins a listing
-        key ASK, in any version: send a listing
+    B   with COUNT_KIND, key ASK: send a listing
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -18,8 +17,6 @@ from dataclasses import dataclass
 from typing import Any
 
 from cluster.bus.wire import BadFrame, frame_of
-from cluster.placement.cluster_version import MESSAGES_BY_INTEREST
-from cluster.placement.document import Document
 from resp_kv.member.interest.bodies import decoded_counts, encoded_counts
 from resp_kv.member.interest.outbox import MESSAGE_BYTES_MAX, Outbox
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
@@ -48,7 +45,6 @@ class SharedCounts(PeerProtocol):
         self.outbox = outbox
         self.channels = local.node.channels
         self.audience = self.channels.elsewhere
-        self.has_times = False                             # the cluster version allows INTEREST_KIND
         self.began_ms: dict[Topic, int] = {}               # of all that have listeners here
         self.changed: dict[Topic, None] = {}
         self.changes = 0                                   # since the last tick
@@ -58,7 +54,7 @@ class SharedCounts(PeerProtocol):
         self.channels.counted = self.count_has_changed
 
     def messages(self) -> Mapping[int, MessageHandler]:
-        return {COUNT_KIND: self.heard_counts, INTEREST_KIND: self.heard_interest}
+        return {COUNT_KIND: self.heard_request, INTEREST_KIND: self.heard_interest}
 
     # -- the listeners here -------------------------------------------------------------------
 
@@ -90,7 +86,7 @@ class SharedCounts(PeerProtocol):
                 continue
             if (patience_ms := self.local.calls.patience_ms(member)) != last_ms:
                 last_ms = patience_ms
-                key = b"%d %d" % (patience_ms, self.local.env.hardware_us()) if self.has_times else b""
+                key = b"%d %d" % (patience_ms, self.local.env.hardware_us())
                 frames = [self.frame_for(key, body) for body in bodies]
             for frame in frames:
                 if not self.local.relay.send(member, frame):
@@ -113,17 +109,15 @@ class SharedCounts(PeerProtocol):
         del self.listings[member]
 
     def key_of(self, listing: Listing, count: int) -> bytes:
-        if not self.has_times:
-            return b"" if listing.has_begun else ALL
         if count == len(listing.untold):
             return LAST if listing.has_begun else ALL
         return MORE if listing.has_begun else FIRST
 
     def encoded(self, topics: Iterable[Topic]) -> bytes:
-        return encoded_counts(topics, self.channels.listeners, self.began_ms if self.has_times else None)
+        return encoded_counts(topics, self.channels.listeners, self.began_ms)
 
     def frame_for(self, key: bytes, body: bytes) -> bytes:
-        frame: bytes = frame_of("B", key, body, flags=INTEREST_KIND if self.has_times else COUNT_KIND)
+        frame: bytes = frame_of("B", key, body, flags=INTEREST_KIND)
         return frame
 
     def tick(self) -> None:
@@ -140,13 +134,6 @@ class SharedCounts(PeerProtocol):
     def on_connected(self, member: int) -> None:
         self.begin_listing(member)
 
-    def on_document(self, document: Document) -> None:
-        """A node of the release before relies on a listing with each document."""
-        if not self.has_times:
-            self.has_times = document.cluster_version >= MESSAGES_BY_INTEREST
-            for member in list(self.local.outgoing):
-                self.begin_listing(member)
-
     # -- the listeners elsewhere --------------------------------------------------------------
 
     def ask_if_unknown(self, member: int) -> None:
@@ -154,19 +141,13 @@ class SharedCounts(PeerProtocol):
         if member not in self.listed:
             self.local.relay.send_one(member, COUNT_KIND, ASK, b"")
 
-    def heard_counts(self, member: int, key: bytes, body: bytes) -> None:
+    def heard_request(self, member: int, key: bytes, body: bytes) -> None:
+        """Release 0.5.0 sends other keys until it has heard of cluster version 4, and a listing then."""
         if key == ASK:
             self.begin_listing(member)
-            return
-        lines = decoded_counts(body, has_times=False)
-        if key == ALL:
-            self.on_member_lost(member)
-            self.listed.add(member)
-        self.outbox.serve_by_kind(member)
-        self.take(member, lines)
 
     def heard_interest(self, member: int, key: bytes, body: bytes) -> None:
-        lines = decoded_counts(body, has_times=True)
+        lines = decoded_counts(body)
         patience_ms, _, sent_us = key.partition(b" ")
         if not (patience_ms.isdigit() and sent_us.isdigit()):
             self.heard_listing(member, key, lines)

@@ -16,8 +16,8 @@ A shorter delay is common on a busy machine, and is measured more exactly (laten
 is made up for: messages that no node wanted, on a channel that was quiet until the news was due. Those of a
 busy channel would too often come behind later ones of other channels, and its next message is soon there.
 
-A member is served *by kind*, and gets all messages if it has any subscriber, until both have cluster version
-4. All members are for a moment after this node has stalled, when their news may lie unread in its sockets.
+For a moment after this node has stalled, news may lie unread in its sockets. Members are then served *by
+kind*: each gets all messages if it has any subscriber.
 
 Sets of members are integers here, with a bit for each.
 """
@@ -26,8 +26,6 @@ from collections.abc import Iterable
 from itertools import takewhile
 from typing import Any
 
-from cluster.placement.cluster_version import MESSAGES_BY_INTEREST
-from cluster.placement.document import Document
 from cluster.timing import timers
 from resp_kv.member.interest.lateness import Lateness
 from resp_kv.member.interest.sending import Outgoing, Sender
@@ -53,13 +51,6 @@ class Outbox(Sender, PeerProtocol):
         self.newest_ms: dict[int, int] = {}            # member -> the time of its last subscription by then
 
     # -- what members tell of their subscriptions ---------------------------------------------
-
-    def serve_by_kind(self, member: int) -> None:
-        """A member has sent counts without times. Nothing from before them is sent to it later."""
-        self.settled[member] = self.number
-        self.newest_ms[member] = self.local.coordinator.clock.now_ms + SKEW_MS
-        self.by_kind |= 1 << member
-        self.known &= ~(1 << member)
 
     def note_changes(self, member: int, began_ms: dict[Topic, int], patience_ms: int, sent_us: int) -> None:
         """A member has new subscriptions, whose confirmations wait for this node for so long."""
@@ -91,7 +82,6 @@ class Outbox(Sender, PeerProtocol):
         if is_last:
             self.settled[member] = self.number
             self.known |= 1 << member
-            self.by_kind &= ~(1 << member)
 
     def note_late(self, member: int, began_ms: dict[Topic, int], patience_ms: int, number: int) -> None:
         """Late news comes in bursts, and one search of the kept messages serves them all."""
@@ -149,9 +139,6 @@ class Outbox(Sender, PeerProtocol):
         self.stalled_ms = now_ms + STALL_MS
         self.forget_before(now_ms - KEPT_MS)
 
-    def on_document(self, document: Document) -> None:
-        self.is_selective = document.cluster_version >= MESSAGES_BY_INTEREST
-
     def on_connected(self, member: int) -> None:
         self.send_late(without=member)
         for message in self.take_unsent(member):
@@ -163,7 +150,6 @@ class Outbox(Sender, PeerProtocol):
     def on_member_lost(self, member: int) -> None:
         """It may return as another process, so its next listing decides what it is owed."""
         self.known &= ~(1 << member)
-        self.by_kind &= ~(1 << member)
         self.send_late()
         for message in self.take_unsent(member):
             message.receivers &= ~(1 << member)

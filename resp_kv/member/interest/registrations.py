@@ -6,8 +6,7 @@ member that confirms later says when it last withheld a change. If a client may 
 keys count as changed. So the length of the wait decides nothing about safety.
 
 Each frame has all that this node wants. It is sent again with each connection and document, which registers a
-partition at its new replicas. Below cluster version 4 nothing is sent, but the same records are kept, so that
-the first frame after the upgrade covers the copies that clients have.
+partition at its new replicas.
 """
 
 from collections.abc import Generator, Iterable, Mapping
@@ -15,7 +14,6 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from cluster.placement.cluster_version import MESSAGES_BY_INTEREST
 from cluster.placement.databases import is_whole
 from cluster.placement.document import Document
 from cluster.placement.keys import KEY_BYTES_MAX, PREFIX_BYTES, stored_key
@@ -65,7 +63,6 @@ class Registrations(PeerProtocol):
         self.unanswered: dict[int, int] = {}           # member -> the serial of the last frame to it
         self.overdue: set[int] = set()                 # members that are not waited for until they answer
         self.stopped: list[Any] = []                   # clients that have begun to wait in this turn
-        self.is_selective = False
         self.was_tracked = False
         self.epoch = 0
         self.review_ms = 0
@@ -78,7 +75,7 @@ class Registrations(PeerProtocol):
 
     def covers(self, stored: bytes) -> bool:
         """Return whether clients of this node may have to hear of a change of this key."""
-        return not self.is_selective or self.roster.plan_for(stored).partition in self.entries or (
+        return self.roster.plan_for(stored).partition in self.entries or (
             bool(self.prefixes.of(stored, PREFIX_BYTES)))
 
     def covers_all(self, changes: list[Any]) -> bool:
@@ -179,8 +176,6 @@ class Registrations(PeerProtocol):
         return registration
 
     def members_for(self, scope: Scope) -> list[int]:
-        if not self.is_selective:
-            return []
         members = self.roster.plans[scope].replicas if isinstance(scope, int) else self.local.others()
         return [member for member in members if member != self.roster.me]
 
@@ -214,7 +209,7 @@ class Registrations(PeerProtocol):
         serial = self.serial
         self.serial += 1
         prefixes = self.prefixes if len(self.prefixes) <= PREFIXES_MAX else (b"",)
-        for member in sorted(untold) if self.is_selective else ():
+        for member in sorted(untold):
             self.unanswered[member] = serial
             body = encoded([serial, self.epoch, self.partitions, self.unconfirmed_by(member)], prefixes)
             if not self.local.relay.send_one(member, REGISTER_KIND, b"", body):
@@ -290,6 +285,5 @@ class Registrations(PeerProtocol):
         self.stop_awaiting(member)
 
     def on_document(self, document: Document) -> None:
-        self.is_selective = document.cluster_version >= MESSAGES_BY_INTEREST
         self.epoch = document.epoch
         self.tell_again(self.local.others())

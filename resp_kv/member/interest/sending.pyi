@@ -23,8 +23,6 @@ class Sender:
     local: Any
     env: Any
     kept: deque[Outgoing]
-    is_selective: bool
-    by_kind: int
     caught_up_ms: int
     stalled_ms: int
     number: int

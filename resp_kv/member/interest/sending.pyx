@@ -42,8 +42,6 @@ cdef class Sender:
 
     cdef readonly object local, env, kept
     cdef object audience, holders
-    cdef public bint is_selective
-    cdef public object by_kind
     cdef public int64_t caught_up_ms   # until then news from a stall may be unread
     cdef public int64_t stalled_ms     # without a tick by then, this node has stalled
     cdef readonly int64_t number       # of the last message
@@ -57,7 +55,6 @@ cdef class Sender:
         self.env = local.env
         self.audience = local.node.channels.elsewhere
         self.holders = self.audience.holders
-        self.by_kind = 0
         self.kept = deque()
         self.late = {}
         self.unwanted = {}
@@ -95,12 +92,10 @@ cdef class Sender:
             receivers |= (<dict>self.holders[kind]).get(channel, 0)
             if kind == PLAIN and self.holders[PATTERN]:
                 receivers |= self.audience.fitting(PATTERN, channel)[1]
-        by_kind = self.by_kind if self.is_selective else -1
         if self.caught_up_ms <= now_ms < self.stalled_ms:
             self.gaps = None
         else:
-            by_kind |= ~self.lacking(topics)
-        if by_kind:
+            by_kind = ~self.lacking(topics)
             for member, kinds in self.local.relay.listening.items():
                 if kinds & wanted:
                     receivers |= by_kind & 1 << member

@@ -1,6 +1,6 @@
-"""Shares the levels of users together with the users, from cluster version 4 on (resp_kv/users/levels.py).
+"""Shares the levels of users together with the users (resp_kv/users/levels.py).
 
-Levels that are set from then on are entries of the shared set. Those that a member has had before become
+Levels that are set while users are shared are entries of that set. Those that a member has had before become
 entries only if all members have the same, or if it founds the cluster, so that a later member gets them too:
 
     LEVELS values     the sender's levels that have no entry; not sent if there are none
@@ -10,7 +10,6 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from cluster.placement.cluster_version import SHARED_LEVELS
 from cluster.placement.document import Document
 from resp_kv.config.choices import UserChoices
 from resp_kv.config.words import split_words
@@ -27,10 +26,6 @@ class SharedLevels(PeerProtocol):
         self.is_founder = False
         self.reports: dict[int, Values] = {}
         self.told: set[int] = set()
-
-    @property
-    def is_allowed(self) -> bool:
-        return bool(self.node.cluster_version >= SHARED_LEVELS)
 
     def configured(self, text: str) -> None:
         """Tell all nodes of a CONFIG SET, also of levels that it has not changed here."""
@@ -69,7 +64,7 @@ class SharedLevels(PeerProtocol):
 
     def tick(self) -> None:
         user_set = self.shared.user_set
-        if not self.is_allowed or not user_set.is_settled:
+        if not self.shared.shares_levels or not user_set.is_settled:
             return
         self.shared.saved.include_levels()
         own = {key: rules for key, rules in level_values(self.node.config.get(DIRECTIVE)).items()

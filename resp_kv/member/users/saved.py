@@ -168,7 +168,7 @@ class SavedUsers:
         self.store()
 
     def include_levels(self) -> None:
-        """The cluster version lets levels be shared, so an edit of them counts from now on."""
+        """Levels are shared now, so an edit of them counts from now on."""
         if not self.has_levels:
             self.has_levels = True
             self.note_sources()

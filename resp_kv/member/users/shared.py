@@ -4,8 +4,8 @@ Its messages are calls between nodes (member/peer_calls.py). An update is an Upd
 
     USERS ASK update      all that the sender knows. Sent over each new connection, and answered with ALL
     USERS ALL update      the same, also sent to a member whose connection has dropped a message
-    USERS NEW update      a change that was made just now. From cluster version 4 on, the members follow
-                          that its reply does not wait for: for them it is LATE
+    USERS NEW update      a change that was made just now. The members follow that its reply does not wait
+                          for: for them it is LATE
     USERS LATE update     a change that the sender had missed, so the receiver may have missed it too
     USERS CONFIRM         a barrier: each side has applied all that the other knew before (quorum.py)
     USERS CONFIRM SAVED   the same, and an error unless its files have all that is saved
@@ -20,11 +20,9 @@ import logging
 from collections.abc import Container, Iterable, Mapping, Sequence
 from typing import Any
 
-from cluster.placement.cluster_version import SHARED_USERS
 from cluster.timing import timers
 from resp_kv.errors import CommandError
 from resp_kv.member.protocol import CallHandler, PeerProtocol
-from resp_kv.member.users.legacy import receive_logout, send_logout
 from resp_kv.member.users.levels import SharedLevels
 from resp_kv.member.users.quorum import UserQuorum
 from resp_kv.member.users.saved import SavedUsers
@@ -72,7 +70,7 @@ class SharedUsers(PeerProtocol):
 
     @property
     def shares_levels(self) -> bool:
-        return self.levels.is_allowed
+        return self.node.cluster is not None
 
     @property
     def saves_changes(self) -> bool:
@@ -107,7 +105,6 @@ class SharedUsers(PeerProtocol):
             self.save_default_without_line()
             keys.remove(DEFAULT_LOGIN)
         self.spread(b"NEW", self.user_set.save(keys))
-        send_logout(self)
         self.saved.note_sources()
         self.saved.store()
 
@@ -142,7 +139,7 @@ class SharedUsers(PeerProtocol):
         update = self.user_set.change(values, self.node.now_ms)
         if self.saves_changes:
             update.saved = self.user_set.save(update.live).saved
-        self.spread(b"NEW", update, absent=absent if self.node.cluster_version >= SHARED_USERS else ())
+        self.spread(b"NEW", update, absent=absent)
         if update.saved:
             self.saved.store()
 
@@ -166,8 +163,8 @@ class SharedUsers(PeerProtocol):
                 oldest_ms = self.node.now_ms - self.local.env.timers.of(timers.USERS_LATE, member)
                 is_old = any(entry.at_ms < oldest_ms for entry in update.live.values())
                 self.merge(member, update, is_late=kind == b"LATE" or is_old, absent=list(map(int, absent)))
-            case [b"LOGOUT"]:
-                receive_logout(self)
+            case [b"LOGOUT"]:                  # from release 0.5.0, until it has heard of cluster version 4
+                pass
             case [b"CONFIRM", *words]:
                 if member in self.owed:
                     self.send_all(member, b"ALL")
@@ -202,8 +199,7 @@ class SharedUsers(PeerProtocol):
     def send_all(self, member: int, kind: bytes) -> None:
         self.owed.discard(member)
         text = self.user_set.whole().encoded()
-        may_be_news = self.node.cluster_version >= SHARED_USERS and self.node.mode == "cluster"
-        if kind == b"ASK" and may_be_news:
+        if kind == b"ASK" and self.node.mode == "cluster":
             self.send(member, b"BEGUN", text, call=b"SHARING")
         else:
             self.send(member, kind, text)

@@ -1,7 +1,7 @@
 """Decides when a member begins to share its users (decision 0071). From then on shared.py does the work.
 
 A standalone member shares from its start, and so does one whose users.json says that it has begun. All others
-take part in these calls, which wait for the cluster version:
+take part in these calls:
 
     SHARING ASK offer         the sender's Offer (offers.py). It is answered with OFFER or BEGUN
     SHARING OFFER offer       the same, also sent when it has changed
@@ -22,7 +22,6 @@ import logging
 from collections.abc import Mapping
 from typing import Any
 
-from cluster.placement.cluster_version import SHARED_USERS
 from cluster.timing import timers
 from resp_kv.member.protocol import CallHandler, PeerProtocol
 from resp_kv.member.users.offers import (
@@ -80,20 +79,20 @@ class UserSharing(PeerProtocol):
         """Return "" unless the state is `waiting`. It names no user, since INFO needs fewer rights."""
         if self.state != "waiting":
             return ""
-        if not self.is_allowed:
-            return f"that needs cluster version {SHARED_USERS}"
+        if not self.has_joined:
+            return "this node has not joined a cluster yet"
         if obstacle := self.obstacle():
             places = map(self.local.membership.place_of, obstacle.members)
             return f"{obstacle.sentence} {' and '.join(f'{place.ip}:{place.port}' for place in places)}"
         return self.saved.problem or "not all nodes have confirmed yet that their users are equal"
 
     @property
-    def is_allowed(self) -> bool:
-        return bool(self.node.cluster_version >= SHARED_USERS)
+    def has_joined(self) -> bool:
+        return self.node.cluster is not None
 
     @property
     def is_asking(self) -> bool:
-        return not self.node.shared_users and (self.is_wanted or self.is_new) and self.is_allowed
+        return not self.node.shared_users and (self.is_wanted or self.is_new) and self.has_joined
 
     # -- events -------------------------------------------------------------------------------
 
@@ -104,8 +103,8 @@ class UserSharing(PeerProtocol):
         is_founder = (self.is_new and not has_lost_disk
                       and membership.document.standings[membership.index].joined == 1)
         if self.node.shared_users:
-            self.node.shared_users.levels.is_founder = is_founder and self.is_allowed
-        elif self.is_allowed and (self.is_wanted or (self.is_new and not is_founder)):
+            self.node.shared_users.levels.is_founder = is_founder
+        elif self.is_wanted or (self.is_new and not is_founder):
             self.hold_clients(True)
             self.repeat_calls()
             self.advance()
@@ -205,7 +204,7 @@ class UserSharing(PeerProtocol):
     def advance(self) -> None:
         """Propose, begin or let the clients in, if it is time for that."""
         is_first = all(self.local.membership.index < member for member in self.local.counted_others())
-        if is_first and self.is_wanted and self.is_allowed and self.obstacle() is None:
+        if is_first and self.is_wanted and self.has_joined and self.obstacle() is None:
             self.propose()
             return
         self.proposal = None

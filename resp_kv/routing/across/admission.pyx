@@ -9,7 +9,6 @@ from resp_kv.routing.admission cimport touches_others
 from resp_kv.routing.execute.command_keys cimport are_together, is_crossing
 from resp_kv.routing.execute.job cimport Job
 
-from cluster.placement.cluster_version import TRANSACTIONS_ACROSS_SLOTS
 from cluster.quorum.levels import LOCAL_QUORUM, QUORUM, text_of
 from resp_kv.advice import CROSS_SLOT
 from resp_kv.config.budgets import Cap
@@ -31,8 +30,6 @@ def check_keys(router, Job job, list stored):
     for key in stored:
         if <unsigned char>key[DATABASE_AT] >= WHOLE:
             raise CommandError(OF_TWO_DATABASES)
-    if router.node.cluster_version < TRANSACTIONS_ACROSS_SLOTS:
-        raise cross_slot(router, job, "a transaction may span slots after `resp-kv cluster upgrade`")
     if not roster.has_one_log(roster.plans[0], job.level()):
         raise cross_slot(
             router, job, f"a transaction may span slots at write level QUORUM, not at {text_of(job.level())}")

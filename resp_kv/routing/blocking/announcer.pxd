@@ -2,7 +2,7 @@ from resp_kv.routing.blocking.messages cimport Messenger
 
 
 cdef class Announcer:
-    cdef public object node, session, env, roster, plans, former_plans
+    cdef public object session, env, roster, plans, former_plans
     cdef public Messenger messenger
     cdef public dict gathered
     cdef public bint has_timer

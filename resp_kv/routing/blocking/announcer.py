@@ -9,7 +9,6 @@ from typing import Any
 
 from cluster.placement.keys import DATABASE_AT
 from resp_kv.routing.blocking.at_leader.wakeups import send_soon
-from resp_kv.routing.blocking.legacy import pop_frames
 from resp_kv.routing.blocking.messages import (
     HELD_MS,
     Message,
@@ -26,25 +25,18 @@ ANNOUNCE_MS = 5
 class Announcer:
     """`session` is that of this node's tickets."""
 
-    def __init__(self, node: Any, messenger: Messenger, session: int) -> None:
-        self.node, self.messenger, self.session = node, messenger, session
+    def __init__(self, messenger: Messenger, session: int) -> None:
+        self.messenger, self.session = messenger, session
         self.env, self.roster = messenger.env, messenger.roster
         self.gathered: dict[int, list[int]] = {}       # whole database -> the numbers of delivered tickets
         self.has_timer = False
         self.plans = self.roster.plans
         self.former_plans: deque[tuple[Any, int]] = deque()        # with the time at which they ended
 
-    def encoded(self, message: Message, ticket: Ticket, key: bytes, body: bytes, **fields: int) -> bytes:
-        encode = pop_frames.frame_for if pop_frames.is_needed(self.node, ticket) else frame_for
-        return encode(message, ticket, key, body, **fields)
-
     def send(self, member: int, message: Message, ticket: Ticket, key: bytes) -> None:
         """Send any message but HELD. One to this node is handled at once."""
         body = packed_numbers([ticket.number]) if message is Message.DELIVERED else b""
-        if member == self.roster.me:
-            self.messenger.send(member, message, ticket, key, body)
-        else:
-            self.env.send_to(member, self.encoded(message, ticket, key, body))
+        self.messenger.send(member, message, ticket, key, body)
 
     def send_held(self, ticket: Ticket, key: bytes, frame: bytes) -> None:
         """The frame leaves with the writes of the pop. The origin can go by the receipt, if there is one,

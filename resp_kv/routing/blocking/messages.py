@@ -53,7 +53,7 @@ class Message(IntEnum):
     HELD = 23
     ASK = 24
     DELIVERED = 25
-    ORIGIN_LOST = 26                 # only as an answer, so that no older node gets it
+    ORIGIN_LOST = 26
     RETURNED = 27
     OPEN = 28
 

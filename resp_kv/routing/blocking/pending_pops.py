@@ -43,26 +43,25 @@ from typing import Any
 from cluster.atomic.receipts import CANCELLED
 from cluster.bus.wire import split_frame
 from cluster.errors import StoreError
-from cluster.placement.cluster_version import RECEIPTS_FOR_ALL_POPS
 from cluster.quorum.levels import QUORUM
 from cluster.timing import timers
 from resp_kv.resp.encoding import encoded_reply
 from resp_kv.routing.blocking.announcer import Announcer
 from resp_kv.routing.blocking.at_leader.jobs import Operation, WaitJob, outcome_in
 from resp_kv.routing.blocking.inquiry import Reach, Witness, whom_to_ask
-from resp_kv.routing.blocking.legacy import pop_frames
 from resp_kv.routing.blocking.messages import (
     HELD_MS,
     Message,
     Messenger,
     Ticket,
+    frame_for,
     ticket_in,
     tickets_in,
 )
 from resp_kv.routing.blocking.own_pops import OwnPops
 from resp_kv.routing.blocking.plain_undo import PlainUndo
 from resp_kv.routing.blocking.pop_job import PopJob, ticket_of
-from resp_kv.routing.blocking.pop_log import PopLog, StoredPop
+from resp_kv.routing.blocking.pop_log import EARLIER_PREFIX, PopLog, StoredPop
 from resp_kv.routing.route import may_leave_receipt
 
 UNDOS_A_TICK = 500
@@ -96,8 +95,8 @@ class PendingPops:
         self.pops: OrderedDict[Ticket, PendingPop] = OrderedDict()       # the oldest first
         self.size = 0
         self.log = PopLog(self.env.store, self.env.clock)
-        self.legacy_log = PopLog(self.env.store, self.env.clock, pop_frames.LOG_PREFIX)
-        self.announcer = Announcer(self.node, messenger, own.session)
+        self.earlier_log = PopLog(self.env.store, self.env.clock, EARLIER_PREFIX)
+        self.announcer = Announcer(messenger, own.session)
         self.witness, self.reach = Witness(self.announcer), Reach(router.coordinator)
         messenger.handlers.update({
             Message.HELD: self.receive_held, Message.DELIVERED: self.receive_delivered,
@@ -109,8 +108,8 @@ class PendingPops:
     def with_ticket(self, job: Any, wants_receipt: bool) -> Any:
         """Return the job that runs the pop of `job`. Call `confirm`, `took_nothing` or `abandon` later."""
         job.prepare(self.node)
-        if wants_receipt and self.node.cluster_version >= RECEIPTS_FOR_ALL_POPS and may_leave_receipt(
-                self.router.coordinator, job) and (ticket := self.own.take_ticket()):
+        if wants_receipt and may_leave_receipt(self.router.coordinator, job) and (
+                ticket := self.own.take_ticket()):
             return PopJob(self.roster, ticket, job)
         job.taker = self.roster.me, self.own.take_plain_ticket().number
         return job
@@ -187,7 +186,7 @@ class PendingPops:
     def record_receipt(self, ticket: Ticket, key: bytes) -> None:
         """Announce a pop before its entry is proposed. All its attempts store the same HELD. Raises
         StoreError if that is refused, and holds the pop all the same."""
-        frame = self.announcer.encoded(Message.HELD, ticket, key, self.announcer.take_along(ticket, key))
+        frame = frame_for(Message.HELD, ticket, key, self.announcer.take_along(ticket, key))
         self.announcer.send_held(ticket, key, frame)
         self.hold(PendingPop(ticket, key))
         pop = self.pops.get(ticket)
@@ -197,8 +196,8 @@ class PendingPops:
     def record_plain(self, ticket: Ticket, undo: PlainUndo) -> None:
         """Raises StoreError."""
         body, fields = undo.encoded()
-        frame = self.announcer.encoded(Message.HELD, ticket, undo.key, body, **fields)
-        stored = (self.legacy_log if pop_frames.is_needed(self.node, ticket) else self.log).add(frame)
+        frame = frame_for(Message.HELD, ticket, undo.key, body, **fields)
+        stored = self.log.add(frame)
         self.announcer.send_held(ticket, undo.key, frame)
         self.hold(PendingPop(ticket, undo.key, undo, len(body) + OVERHEAD_BYTES, stored))
 
@@ -206,9 +205,7 @@ class PendingPops:
         """Hold the pops that the last run has left in a log."""
         while log.recovered:
             stored, frame = log.recovered.popitem()
-            _, kind, header, key, body = split_frame(frame)
-            if kind == "P":
-                header, key, body = pop_frames.translated(header, key, body)
+            _, _, header, key, body = split_frame(frame)
             pop = self.pop_in(ticket_in(header), key, body, header)
             pop.stored = stored
             self.hold(pop)
@@ -284,7 +281,7 @@ class PendingPops:
     def store(self, pop: PendingPop) -> None:
         """Let a pop with a receipt outlive this process. If the disk refuses, the next tick tries again."""
         with suppress(StoreError):
-            pop.stored = self.log.add(self.announcer.encoded(Message.HELD, pop.ticket, pop.key, b""))
+            pop.stored = self.log.add(frame_for(Message.HELD, pop.ticket, pop.key, b""))
 
     def may_drop(self, pop: PendingPop) -> bool:
         return pop.size > 0 and not self.own.is_returning(pop.ticket)
@@ -373,7 +370,7 @@ class PendingPops:
     # -- time ---------------------------------------------------------------------------------
 
     def tick(self) -> None:
-        for log in self.log, self.legacy_log:
+        for log in self.log, self.earlier_log:
             if self.roster.plans:
                 self.recover(log)
             log.flush()

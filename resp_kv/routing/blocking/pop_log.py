@@ -4,6 +4,9 @@
 
 The node that runs a pop writes the entry before it, to the same log, so no crash leaves the pop without it.
 Free entries are reused, so there are as many as pops were ever in flight at once, with no gaps.
+
+A folder from cluster version 2 or before has such entries without the "w". They hold `P` frames, whose fields
+are those of the HELD of a pop without a receipt. That log is only emptied.
 """
 
 from typing import Any
@@ -11,6 +14,7 @@ from typing import Any
 from cluster.errors import StoreError
 
 PREFIX = b"\x40\x04w"
+EARLIER_PREFIX = b"\x40\x04"
 
 
 class StoredPop:

@@ -24,7 +24,6 @@ from resp_kv.resp.values import BLOCKED
 from resp_kv.routing.blocking.arguments import MOVING, source_keys, timeout_ms_of
 from resp_kv.routing.blocking.at_leader.origin import Origin
 from resp_kv.routing.blocking.key_queues import LEAVE, KeyQueues
-from resp_kv.routing.blocking.legacy import pop_frames
 from resp_kv.routing.blocking.messages import Message, Messenger
 from resp_kv.routing.blocking.own_pops import OwnPops
 from resp_kv.routing.blocking.pending_pops import PendingPops
@@ -200,8 +199,8 @@ class BlockedClients:
         elif kind == "Q":
             self.queues.receive((member, number), header["status"], key, body, header["hlc"],
                                 header["annotation"])
-        elif kind == "P":
-            self.messenger.receive(member, *pop_frames.translated(header, key, body))
+        elif kind == "P":                  # from release 0.5.0, until it has heard of cluster version 4
+            return
         elif number in self.groups:
             self.groups[number].notify(key, header["hlc"], header["annotation"], header["actor"])
         else:
@@ -230,7 +229,7 @@ class BlockedClients:
         roster, now_ms = self.coordinator.roster, self.env.monotonic_ms
         if (self.groups or self.origin.waits) and now_ms >= self.probe_ms:
             self.probe(now_ms)
-        membership = roster.plans, roster.orders_centres, roster.favoured, [
+        membership = roster.plans, roster.favoured, [
             (roster.is_alive(member), roster.is_responsive(member)) for member in range(len(roster.members))]
         if self.membership != membership:
             self.membership = membership

@@ -613,7 +613,7 @@ cdef bint overwrites_all_centres(RoutedJob routed) except -1:
     cdef Roster roster = routed.coordinator.roster
     cdef Job job = routed.job
     cdef Plan plan = roster.plan_of(<bytes>job.stored[0])
-    return (plan.near != plan.everywhere and roster.orders_centres and database_of(job) >= WHOLE
+    return (plan.near != plan.everywhere and database_of(job) >= WHOLE
             and job.levels.write in (ALL, EACH_QUORUM) and job.levels.read != ALL and job.is_blind()
             and not roster.demoted[plan.partition])
 

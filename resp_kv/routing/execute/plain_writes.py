@@ -96,7 +96,7 @@ class PlainWriteLog:
         self.router, self.node, self.coordinator = router, router.node, router.coordinator
 
     def accepts(self, request: Any) -> bool:
-        return may_go_on_in_log(self.node, self.coordinator, request.key, request.level)
+        return may_go_on_in_log(self.coordinator, request.key, request.level)
 
     def may_have_seen(self, request: Any) -> bool:
         """Return whether a command may have seen a write that replicas have stored. A leader that has been

@@ -11,14 +11,9 @@ fields, since the copy expires alike. The original of a MOVE is watched as *move
 so that its deletion has the event of a MOVE.
 """
 
-from typing import Any, NamedTuple, cast
+from typing import Any, NamedTuple
 
 from cluster.atomic.marking import first_name_of
-from cluster.placement.cluster_version import (
-    COPIED_DOTS,
-    TRANSACTIONS_ACROSS_SLOTS,
-    WATCH_OF_MISSING_KEYS,
-)
 from cluster.placement.databases import is_whole
 from cluster.placement.keys import stored_key
 from cluster.versions.hlc import first_timestamp
@@ -48,19 +43,14 @@ Seen = Dot | Missing | Copied | None
 def watch(context: Any, key: bytes) -> bytes:
     """Return the element of a WATCH's reply for one key. Raises NeedsDisk."""
     node, keyspace = context.node.real, context.keyspace
-    seen = keyspace.dot(key)
-    node.absent_keys.note_watch(context, key, seen)
-    if node.cluster_version >= WATCH_OF_MISSING_KEYS:
-        seen = look_at(keyspace, key, seen_below(node.router.coordinator, stored_key(keyspace.database, key)))
+    node.absent_keys.note_watch(context, key, keyspace.dot(key))
+    seen = look_at(keyspace, key, seen_below(node.router.coordinator, stored_key(keyspace.database, key)))
     return b" ".join(dot_words(seen))
 
 
-def watch_copied(context: Any, db: int, key: bytes) -> Seen:
+def watch_copied(context: Any, db: int, key: bytes) -> Copied | None:
     """Return what to note of a key that is deleted later, unless a client writes it. Raises NeedsDisk."""
-    keyspace = context.node.keyspaces[db]
-    if context.node.real.cluster_version < COPIED_DOTS:
-        return cast(Dot | None, keyspace.dot(key))
-    written = written_dot(keyspace, key)
+    written = written_dot(context.node.keyspaces[db], key)
     return None if written is None else Copied(*written)
 
 
@@ -91,7 +81,7 @@ def holds(context: Any, place: Place, seen: Seen) -> bool:
     if is_unchanged(keyspace, key, seen):
         return True
     if not is_whole(keyspace.database):
-        return node.cluster_version >= TRANSACTIONS_ACROSS_SLOTS and was_only_held(node, keyspace, key, seen)
+        return was_only_held(node, keyspace, key, seen)
     return bool(node.absent_keys.are_equivalent(place, seen.dot if isinstance(seen, Missing) else seen, dot))
 
 

@@ -11,7 +11,7 @@ A cursor carries a tag for what its scan covers. So a SCAN goes on as it began, 
 travel as the body of an `X` frame: SCAN_REQUEST, then RESP commands.
 
     KNOWS origin                                 the maps of slots that this origin has read there
-    HOLDS origin                                 the same as a Report (totals.py); from cluster version 3 on
+    HOLDS origin                                 the same as a Report (totals.py)
     WALK db resp demand first last ...; command  the command's reply for those ranges of slots
 """
 
@@ -41,7 +41,6 @@ from resp_kv.routing.scan.level_check import LEVELS_OF_ONE, MAJORITIES, check_le
 from resp_kv.routing.scan.local import BEHIND, REFILLING, Demand, ReplicaScans, partitions_in
 from resp_kv.routing.scan.shares import Shares
 from resp_kv.routing.scan.totals import (
-    all_report,
     is_total,
     joined_reports,
     own_report,
@@ -139,7 +138,7 @@ class ClusterScans:
             decided((report.with_unseen() if self.gets_share(client) else report).readings,
                     total_share(self.shares, report) if adds_up else None)
 
-        adds_up = self.mode == "auto" and is_total(self.node.cluster, row.name, args)
+        adds_up = self.mode == "auto" and is_total(row.name, args)
         if row.name == "scan" and (cursor := scan_cursor(args[1])):
             scan(self.shares.by_tag.get(cursor // POSITIONS))
         elif not self.gets_share(client) and not self.must_guess(client):
@@ -147,7 +146,7 @@ class ClusterScans:
         elif not adds_up and self.gets_share(client) and (
                 self.mode != "auto" or self.shares.is_settled(client)):
             scan(self.shares.own)
-        elif adds_up or (client.on_cluster_port and all_report(self.node.cluster)):
+        elif adds_up or client.on_cluster_port:
             self.collect(client, b"HOLDS", partial(own_report, self.shares), reported)
         else:
             self.collect_readings(client, decided)

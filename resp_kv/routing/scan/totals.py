@@ -16,9 +16,8 @@ and would miss keys if the division changed between two of them.
 """
 
 import re
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from cluster.placement.cluster_version import AGREED_TOTALS
 from resp_kv.routing.scan.client_kind import Reading, decoded_readings, encoded_readings, origin_of
 from resp_kv.routing.scan.shares import Awareness, Share, Shares, is_redirected
 
@@ -39,15 +38,10 @@ class Report(NamedTuple):
                        for reading in self.readings], self.has_idle)
 
 
-def is_total(view: Any, command: str, args: list[bytes]) -> bool:
+def is_total(command: str, args: list[bytes]) -> bool:
     """Return whether a command gets these shares. A client may send KEYS with a hash tag to the master of
     that slot alone, which therefore has to list it."""
-    return all_report(view) and (command == "dbsize" or (command == "keys" and not HASH_TAG.match(args[1])))
-
-
-def all_report(view: Any) -> bool:
-    """Return whether all members can be asked for a Report."""
-    return view is not None and view.version >= AGREED_TOTALS
+    return command == "dbsize" or (command == "keys" and not HASH_TAG.match(args[1]))
 
 
 def total_share(shares: Shares, report: Report) -> Share | None:

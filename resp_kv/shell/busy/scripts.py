@@ -21,7 +21,6 @@ from functools import partial
 from typing import Any
 from zlib import crc32
 
-from cluster.placement.cluster_version import RUNNING_FUNCTION
 from cluster.placement.databases import is_whole
 from cluster.quorum.failure import Failure
 from resp_kv.commands.routes import Route
@@ -67,7 +66,7 @@ class OwnScript:
                 return
             self.run, self.number, self.served_ms = run, self.number + 1, 0
             self.announce(State.FUNCTION if run.command else State(0))
-            if run.command and self.node.cluster_version >= RUNNING_FUNCTION:
+            if run.command:
                 for channel in self.signals.outgoing.values():
                     channel.send(Kind.FUNCTION, crc32(run.name.encode()), run.running_ms)
         if is_overdue and State.OVERDUE not in self.state:

@@ -438,7 +438,7 @@ class ClusterShell(Events):
         if link.member >= 0 and link.outgoing and link.ready and not self.is_spare(link):
             self.environment.links[link.member] = link
             self.look_at(link.member)
-            self.member.on_outgoing_up(link.member, link, link.state.other.generation)
+            self.member.on_outgoing_up(link.member, link)
         if link.member >= 0 and link.ready and before < 0:
             # It greeted before it was a member. (Later documents must not repeat what its clock showed then.)
             # By the time of this turn, as all clocks: a turn that founds a cluster may be long.

@@ -21,7 +21,7 @@ for one side of it (the role) and for one node (who it is), so it can be neither
 link has the newest that both have. Fields that a later release adds to `who` are proved, and ignored.
 
 While the secret is being replaced, a node has two. As an opener it sends a proof under each, and the acceptor
-goes on with the newer one that fits. Before cluster version 2 it sends only that under the old secret.
+goes on with the newer one that fits.
 
 An opener whose hello has `"channel": true` wants a channel (shell/busy/channels.py) instead of a link. The
 roles in both proofs then say so, and each side derives the keys of the channel like a proof. With
@@ -45,7 +45,6 @@ from cluster.members.clock_report import ClockReport
 from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.placement.document import is_id
 from cluster.placement.member import is_number
-from resp_kv.shell.cluster.legacy import offered_secrets
 
 PROTOCOL, PROTOCOL_MIN = 15, 15
 NONCE = re.compile(rb"[0-9a-f]{32}")
@@ -141,8 +140,7 @@ class Greeting:
         if kind == "I":
             self.other_nonce, self.expected = nonce_of(body), "J"
             text = me.encoded()
-            offered = offered_secrets(self.secrets, me)
-            self.proof = b"".join([self.prove(OPENER, text, secret) for secret in offered])
+            self.proof = b"".join([self.prove(OPENER, text, secret) for secret in self.secrets])
             return "C", self.proof + text
         self.expected = ""
         if kind == "C":

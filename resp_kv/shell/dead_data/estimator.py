@@ -76,7 +76,7 @@ class Estimator:
 
     def state(self) -> object:
         return (self.reclaimer.state(), last_changes(self.engine.path), len(self.pinned),
-                self.replicas and self.replicas.cluster_version)
+                self.replicas and self.replicas.is_member)
 
     def expiry_ms(self) -> int:
         return int(self.clock.now_ms) if self.replicas is None else self.replicas.expiry_ms()
@@ -98,7 +98,7 @@ class Estimator:
         now_ms, began_s = self.clock.now_ms, self.loop.time()
         snapshot_bytes = self.snapshot_bytes()
         logged_less_stored = self.engine.written_position - self.stored_bytes() - snapshot_bytes
-        is_member = self.replicas is not None and self.replicas.cluster_version > 0
+        is_member = self.replicas is not None and self.replicas.is_member
         sample = Sample(self.engine, self.sampled_limits, self.expiry_ms(), now_ms << 16 if is_member else 0)
         sample.should_end = lambda: self.background.stopping
         try:

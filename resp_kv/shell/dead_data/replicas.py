@@ -5,7 +5,6 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from cluster.placement.cluster_version import EXPIRY_MARKERS
 from resp_kv.dead_data import DeadData
 
 
@@ -17,18 +16,15 @@ class Replicas:
         self.repairer, self.coordinator = cluster_node.repairer, cluster_node.coordinator
 
     @property
-    def cluster_version(self) -> int:
-        """0 until this node is a member."""
-        document = self.cluster_node.document
-        return 0 if document is None else int(document.cluster_version)
+    def is_member(self) -> bool:
+        return self.cluster_node.document is not None
 
     def explain(self, sizes: DeadData) -> DeadData:
         """Return the estimate with what holds it."""
-        if not self.cluster_version or not (sizes.awaiting_bytes or sizes.held.get("hints")):
+        if not self.is_member or not (sizes.awaiting_bytes or sizes.held.get("hints")):
             return sizes
         absent = tuple(sorted(map(self.repairer.name_of, self.absent_members())))
-        return replace(sizes, waits_for="absent" if absent else self.obstacle(), absent_nodes=absent,
-                       needs_upgrade=self.cluster_version < EXPIRY_MARKERS)
+        return replace(sizes, waits_for="absent" if absent else self.obstacle(), absent_nodes=absent)
 
     def absent_members(self) -> list[int]:
         """Return those that share a partition with this node, or for which it keeps hints."""
@@ -51,5 +47,5 @@ class Replicas:
 
     def comparable_parts(self) -> list[Any]:
         """Return the partitions here whose replicas are all reachable."""
-        absent = set(self.absent_members()) if self.cluster_version else set()
+        absent = set(self.absent_members()) if self.is_member else set()
         return [part for part in self.repairer.parts.values() if absent.isdisjoint(part.others)]

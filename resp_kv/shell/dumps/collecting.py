@@ -12,7 +12,6 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
 
-from cluster.placement.cluster_version import TRANSACTIONS_ACROSS_SLOTS
 from cluster.placement.databases import is_whole
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import LOCAL_QUORUM, QUORUM
@@ -78,13 +77,7 @@ class Collector:
             shares.setdefault(self.best_replica(plan), []).append(plan.partition)
         parts = {member: Part(QUORUM, database, tuple(slot_ranges(partitions, len(roster.plans))))
                  for member, partitions in shares.items()}
-        if self.server.node.cluster_version >= TRANSACTIONS_ACROSS_SLOTS:
-            await Together(self, parts).read()
-            return
-        for member, part in parts.items():
-            await self.read_part(member, part)
-        if self.server.node.cluster_version >= TRANSACTIONS_ACROSS_SLOTS:
-            raise DumpFailed("the cluster was upgraded meanwhile")
+        await Together(self, parts).read()
 
     async def read_at_leader(self, database: int, plan: Any) -> None:
         """Begin where commands go, so that the dump moves no leader."""

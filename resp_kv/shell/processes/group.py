@@ -175,14 +175,11 @@ class ProcessGroup:
                 yield UNTIL_WOKEN
             self.catch_up()
             if late or self.fields.get("refusals") == refusals:
-                return sorted({*late, *filter(self.is_old, self.place.others)})
+                return late
 
     def behind(self, version: int) -> list[int]:
         return [number for number in self.place.others
                 if self.record.status(number).version < version and self.record.process_id(number)]
-
-    def is_old(self, number: int) -> bool:
-        return not self.record.status(number).version and self.place.may_be_old(number)
 
     def error_of(self, client: Any, args: list[bytes], late: list[int]) -> CommandError | None:
         """Return what a command has to say in place of its reply, given the result of `wait`."""
@@ -191,9 +188,8 @@ class ProcessGroup:
             return CommandError(f"{reason} (in another process; only users and passwords stay changed)")
         if not late:
             return None
-        when = "it runs this release" if self.is_old(late[0]) else "it runs again"
         return CommandError(f"ERR done on this node, but process {', '.join(map(str, late))} of this port "
-                            f"has not confirmed it; it catches up when {when}")
+                            "has not confirmed it; it catches up when it runs again")
 
     def members(self) -> list[int]:
         """Return the cluster's numbers of the other processes that read the record."""

@@ -9,7 +9,6 @@ so that no later server reads it.
 
 import os
 import tempfile
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -25,14 +24,12 @@ START_TIME_FIELD = 19                              # after the command's name; s
 
 
 class Place(NamedTuple):
-    """Where one process stands in its server. `folder` is the server's `dir`. `may_be_old(number)` says
-    whether another one may run a release that does not know the record."""
+    """Where one process stands in its server. `folder` is the server's `dir`."""
 
     record: Record
     number: int
     others: list[int]
     folder: Path
-    may_be_old: Callable[[int], bool]
 
     def folder_of(self, number: int) -> Path:
         return place(self.folder, number)
@@ -61,7 +58,7 @@ def is_watched(given: list[Setting]) -> bool:
     return PROCESSES_VARIABLE in os.environ and any(setting.name == "shared-port" for setting in given)
 
 
-def join(given: list[Setting], has_left: Callable[[Path, int], bool]) -> tuple[Any, Place]:
+def join(given: list[Setting]) -> tuple[Any, Place]:
     """Return the Config of this process, with all that has changed since the server's start, and its Place.
     Raises OSError and ConfigurationError."""
     words = {setting.name: setting.words[0] for setting in given}
@@ -72,8 +69,7 @@ def join(given: list[Setting], has_left: Callable[[Path, int], bool]) -> tuple[A
     others = [other for other in range(1, count_in(os.environ[PROCESSES_VARIABLE]) + 1) if other != number]
     _, fields = record.read()
     config = Config(config_file.with_access(settings.at_start(given, fields), fields), fields.get("path"))
-    return config, Place(record, number, others, folder,
-                         lambda other: not inherited and not has_left(folder, other))
+    return config, Place(record, number, others, folder)
 
 
 def inherited_descriptors() -> list[int]:

@@ -54,7 +54,7 @@ class ClusterMember:
         return Master(self.instance(member, tls_port), epoch, group.quorum, self.followers(database, member))
 
     def followers(self, database: int, master: int) -> tuple[Instance, ...]:
-        """Return the read ports of the other replicas. At cluster version 1 only this node's is known."""
+        """Return the read ports of the other replicas."""
         ports = self.monitor.read_ports | {self.heartbeats.me: self.heartbeats.read_port}
         return tuple(
             self.instance(member, ports[member])._replace(is_up=self.monitor.is_eligible(member, database))

@@ -129,6 +129,7 @@ cdef class EngineStore(Store):
         self.damage = Damage(engine, self.note_replaced)
         self.overlay, self.flush_now = Overlay(engine), partial(flush_here, engine)
         self.patch = PatchWriter()
+        self.patched_bytes_min = base_bytes_min
 
     cdef int read(self, const char* key, uint32_t key_bytes, Row* out) except -1:
         cdef Entry entry
@@ -185,13 +186,6 @@ cdef class EngineStore(Store):
 
     def release_entries(self, bytes key):
         self.engine.envelopes.release(key)
-
-    def allow_quotations(self, bint are_allowed):
-        self.engine.envelopes.are_quoted = are_allowed
-
-    def allow_patches(self, bint are_allowed):
-        self.engine.writes_patches = are_allowed
-        self.patched_bytes_min = base_bytes_min if are_allowed else 0
 
     cdef bint read_recent(self, bytes key, Row* out) except -1:
         cdef Entry entry

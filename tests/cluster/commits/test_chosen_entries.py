@@ -4,11 +4,9 @@ from contextlib import closing
 
 import pytest
 
-from cluster import node as cluster_node
 from cluster.bus.wire import LOCAL_LOG, BadFrame, frame_of, split_frame
 from cluster.commits import chosen_entries
 from cluster.errors import BrokenInvariant
-from cluster.placement.cluster_version import NEWEST
 from tests.cluster.commits.test_patched_entries import TEXT, costs, made, spoil, stored
 from tests.resp_kv.faulty import FaultyNodes
 
@@ -80,12 +78,6 @@ def test_a_base_that_outlasts_its_entry_halts_the_node(nodes, broken_invariants)
     with pytest.raises(BrokenInvariant, match="no entry is kept, but 0 bytes and 1 bases"):
         nodes.ask(0, "APPEND key line")
     broken_invariants.clear()
-
-
-def test_all_bodies_are_sent_below_cluster_version_4(tmp_path, monkeypatch):
-    monkeypatch.setattr(cluster_node, "OMITTED_BODIES", NEWEST + 1)
-    with closing(made(tmp_path, 5)) as nodes:
-        assert costs(nodes, "APPEND key line")[0] > 8 * len(TEXT) and not receivers(nodes, "d")
 
 
 @pytest.mark.parametrize("level", [LOCAL, EACH])

@@ -8,8 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from cluster import node as cluster_node
-from cluster.placement.cluster_version import NEWEST
 from cluster.placement.databases import numbers_of
 from cluster.placement.keys import stored_key
 from engine import Engine
@@ -73,13 +71,6 @@ def test_a_new_value_is_logged_once_on_each_node(start, replicas):
             text = draw.randbytes(10_000)
             nodes.ask(0, select, (*words.split(), text))
             assert times_logged(nodes, text) == [1] * replicas, (database, words)
-
-
-def test_nothing_is_quoted_below_cluster_version_4(start, monkeypatch):
-    monkeypatch.setattr(cluster_node, "QUOTED_ENTRIES", NEWEST + 1)
-    nodes = start()
-    nodes.ask(0, "SELECT 1", ("SET", "key", TEXT))
-    assert times_logged(nodes, TEXT) == [2] * 3
 
 
 @pytest.mark.parametrize(("replicas", "database"), [(3, 0), (3, 1), (5, 1)])

@@ -4,9 +4,7 @@ import random
 
 import pytest
 
-from cluster import node as cluster_node
 from cluster.bus.wire import BadFrame, frame_of, split_frame
-from cluster.placement.cluster_version import NEWEST
 from cluster.placement.keys import stored_key
 from engine.coding.crc32c import both_ways
 from engine.entries.record import Record
@@ -58,13 +56,6 @@ def test_so_does_a_change_of_a_packed_collection(nodes):
     nodes.ask(0, ("RPUSH", "list", *[draw.randbytes(200) for _ in range(50)]))
     for _ in range(3):
         assert max(costs(nodes, ("RPUSH", "list", draw.randbytes(200)), "LPOP list")) < 2000
-
-
-def test_nothing_is_patched_below_cluster_version_3(tmp_path, monkeypatch):
-    monkeypatch.setattr(cluster_node, "PATCHES", NEWEST + 1)
-    nodes = made(tmp_path)
-    assert min(costs(nodes, "APPEND key line")) > 2 * len(TEXT)
-    nodes.close()
 
 
 def test_five_replicas_get_and_log_patches(tmp_path):

@@ -10,14 +10,14 @@ from tests.cluster.topology import member_of
 class Process:
     """Its files reach the disk when the test says so."""
 
-    def __init__(self, stored, dcs="abc", version=4, is_new=False):
+    def __init__(self, stored, dcs="abc", is_new=False):
         self.now_ms, self.file, self.pending = 0, stored, []
         self.limit = LeaseLimit(self, self, stored)
-        self.learn(dcs, version, is_new)
+        self.learn(dcs, is_new)
 
-    def learn(self, dcs, version, is_new=False):
+    def learn(self, dcs, is_new=False):
         members = [member_of(number, dc=dc) for number, dc in enumerate(dcs)]
-        self.limit.use_document(found(members, 1, 3, cluster_version=version), is_new)
+        self.limit.use_document(found(members, 1, 3), is_new)
 
     def steady_ms(self):
         return self.now_ms
@@ -31,18 +31,17 @@ class Process:
 
 
 @pytest.mark.parametrize(("start", "wait_ms"), [
-    ((b"400\n",), 408), ((b"1000\n",), 1020), ((b"1000\n", "aaa", 3), 1020), ((b"",), 1020),
-    ((b"4\xff0",), 1020), ((None,), 1020), ((None, "aaa"), 408), ((None, "abc", 3), 408),
-    ((None, "abc", 4, True), 408)])
+    ((b"400\n",), 408), ((b"1000\n",), 1020), ((b"1000\n", "aaa"), 1020), ((b"",), 1020),
+    ((b"4\xff0",), 1020), ((None,), 1020), ((None, "aaa"), 408),
+    ((None, "abc", True), 408)])
 def test_the_wait_after_a_start(start, wait_ms):
     assert Process(*start).free_ms == wait_ms
 
 
-@pytest.mark.parametrize("before", [("aaa", 4), ("aab", 3)])
-def test_a_long_lease_needs_the_upgrade_a_second_centre_and_the_file(before):
-    process = Process(None, *before)
+def test_a_long_lease_needs_a_second_centre_and_the_file():
+    process = Process(None, "aaa")
     assert process.limit.grant(800) == 400 and not process.pending
-    process.learn("aab", 4)
+    process.learn("aab")
     assert process.limit.grant(800) == 400 and process.free_ms == 408
     process.write()
     assert process.limit.grant(800) == 800 and process.file == b"1000\n"

@@ -55,7 +55,7 @@ def test_every_spelling_gives_the_same_document(lines):
     assert {node.document().json for node in nodes} == {plain[0].document().json}
 
 
-def test_founders_that_spell_alike_say_the_plan_of_release_0_3_0():
+def test_founders_that_spell_alike_say_the_plan_of_release_0_5_0():
     nodes = [founder(member._replace(hostname=f"kv{number}"), NAMES) for number, member in enumerate(MEMBERS)]
     meet(nodes)
     released = hash_of([[(host, 17000) for host in NAMES.split()], *SETTINGS])

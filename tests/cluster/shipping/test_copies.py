@@ -68,14 +68,6 @@ def test_a_lost_disk_is_refilled_with_one_copy_of_the_data_and_no_hash_tree(make
     assert cluster.are_equal()
 
 
-def test_at_cluster_version_1_nobody_asks_for_tables(make):
-    cluster = make(200)
-    node = cluster.wipe(2)
-    node.shipping.cluster_version = 1
-    cluster.refill(2)
-    assert cluster.are_equal() and not node.carrier.requests
-
-
 def test_the_records_of_the_source_itself_stay_there(make):
     cluster = make()
     cluster.nodes[0].store.keep(b"\x40\x77", 5, b"its own")

@@ -142,14 +142,3 @@ def test_a_follower_that_is_cut_off_closes_the_connections_of_its_read_port(tmp_
         for number in {0, 1, 2} - {cluster.nodes.index(follower)}:
             cluster.freeze(number)
         assert read_to_end(reader.connection._sock) == b""
-
-
-@pytest.mark.long
-def test_before_the_upgrade_each_follower_names_only_itself(tmp_path):
-    with make_cluster(tmp_path, "--cluster-version", "1") as cluster:
-        master = cluster[cluster.master()]
-        for node in cluster.nodes:
-            own = {} if node is master else {node.read_port: True}
-            eventually(lambda node=node, own=own: listed_by(node) == own)
-        master.client().execute_command("KV.TOPOLOGY", "UPGRADE")
-        followers_of(cluster)

@@ -7,7 +7,6 @@ from contextlib import closing
 
 import pytest
 
-from cluster.bus.wire import SLOPPY, STRICT, frame_of, split_frame
 from cluster.placement.databases import numbers_of
 from tests.resp_kv.faulty import FaultyNodes
 from tests.resp_kv.rig import ReplyError
@@ -22,8 +21,6 @@ READS = ["GET k", "MGET k j", "EXISTS k", "TTL k", "LRANGE l 0 -1", "HGET h f", 
 
 
 class Five(FaultyNodes):
-    has_flags = True                       # False: frames arrive as release 0.3.0 sends them
-
     def __init__(self, folder, replicas=(0, 1, 2), dcs=None):
         super().__init__(folder, 5, replicas, dcs)
         for node in self:
@@ -33,12 +30,6 @@ class Five(FaultyNodes):
         for database in 0, 1:
             assert self.ask(0, f"SELECT {database}", "SET k 1", "RPUSH l 1 2 3", "HSET h f 1") == 1
         self.wait_ms(1000)
-
-    def arrive(self, source, target, frame):
-        _, kind, header, key, body = split_frame(frame)
-        if kind in "XF" and not self.has_flags:
-            frame = frame_of(kind, key, body, **header | {"flags": header["flags"] & ~(STRICT | SLOPPY)})
-        super().arrive(source, target, frame)
 
     def cut_off(self, minority=MINORITY):
         self.split([number for number in range(5) if number not in minority], minority)
@@ -109,14 +100,7 @@ def test_a_client_that_waits_in_the_minority_gets_no_job(five):
     assert b"one" not in waiting.output
 
 
-def test_a_node_of_the_release_before_gets_no_fallbacks_here(five):
-    five.has_flags = False
-    five[3].coordinator.defaults.sloppy_whole = True
-    check_refusals(five.cut_off(), commands=["SET k 2", "MSET k 2 j 2", "INCR k", "LPOP l", "DEL k"],
-                   through=[3])
-
-
-def test_a_node_of_the_release_before_is_told_to_count_no_fallbacks(five):
+def test_a_node_with_other_settings_is_told_to_count_no_fallbacks(five):
     five[2].coordinator.defaults.sloppy_whole = True
     check_refusals(five.cut_off(), commands=[*WRITES, "GET k", "MGET k j"], through=[3])
 

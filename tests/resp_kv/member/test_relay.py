@@ -9,7 +9,6 @@ from resp_kv.errors import CommandError
 from resp_kv.member import relay as module
 from resp_kv.member.interest import counts, outbox
 from resp_kv.messages.channels import (
-    COUNT_KIND,
     INTEREST_KIND,
     PATTERN,
     PLAIN,
@@ -166,7 +165,7 @@ def test_a_new_connection_repeats_nothing_from_before_a_subscription(cluster):
 
 @pytest.mark.parametrize("body", [b"x", b"*3\r\n$1\r\nq\r\n$1\r\na\r\n$1\r\n1\r\n",
                                   b"*3\r\n$1\r\nc\r\n$1\r\na\r\n$2\r\n-1\r\n", b"*1\r\n$1\r\nc\r\n"])
-@pytest.mark.parametrize("kind", [COUNT_KIND, INTEREST_KIND, REGISTER_KIND, REGISTERED_KIND])
+@pytest.mark.parametrize("kind", [INTEREST_KIND, REGISTER_KIND, REGISTERED_KIND])
 def test_damaged_counts(cluster, kind, body):
     with pytest.raises(BadFrame):
         cluster[0].member.receive(1, "B", {"flags": kind}, counts.ALL, body)

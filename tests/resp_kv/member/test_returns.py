@@ -139,12 +139,7 @@ def test_a_node_that_starts_meanwhile_is_told(nodes):
     assert nodes.masters() == [0, 1, 2, 3]
 
 
-def test_nobody_waits_beside_an_older_release_or_without_cluster_clients(nodes, monkeypatch):
-    nodes.use_version(2)
-    nodes.fail(0)
-    nodes.restart(0)
-    assert nodes.masters() == [0, 1, 2, 3] and not nodes[0].member.returns.absences
-    nodes.use_version(3)
+def test_nobody_waits_without_cluster_clients(nodes, monkeypatch):
     monkeypatch.setattr(Node, "mode", "standalone")
     nodes.fail(1)
     nodes.restart(1)

@@ -213,15 +213,6 @@ def test_nothing_is_repeated_from_before_the_start_of_a_node(nodes, subscriber):
     assert events(subscriber) == []
 
 
-def test_votes_are_repeated_without_a_mark_below_cluster_version_4(nodes, subscriber):
-    for node in nodes:
-        node.member.expiry_votes.on_document(replace(nodes.document, cluster_version=3))
-    expire_without_the_spare(nodes)
-    nodes[SPARE].member.expiry_votes.on_joined()       # so it would ignore marked ones
-    mend_links(nodes)
-    assert events(subscriber) == [b"k"]
-
-
 def test_a_renewal_that_reaches_the_followers_after_the_old_deadline_is_no_expiry(nodes, subscriber):
     nodes.clients[LEADER].pipeline("SET s 1 PX 50", "HSET h f 1", "PEXPIRE h 50")
     for follower in (FOLLOWER, OTHER):

@@ -7,7 +7,6 @@ from cluster.placement.databases import numbers_of
 from cluster.placement.keys import slot_of
 from cluster.placement.partitions import partition_of
 from resp_kv.messages.channels import BUNDLE_KIND, COPY_KIND
-from resp_kv.node.node import Node
 from tests.resp_kv.faulty import FaultyNodes, parsed
 from tests.resp_kv.routing.test_exactly_once import freeze, warm_up
 
@@ -197,11 +196,3 @@ def test_a_damaged_bundle_is_refused(nodes, kind, key, body):
     with pytest.raises(BadFrame):
         nodes[1].member.receive(0, "B", {"flags": kind}, key, body)
     assert not nodes[1].member.relay.arrivals.queues
-
-
-def test_before_version_3_the_leader_alone_sends_them(nodes, monkeypatch):
-    monkeypatch.setattr(Node, "cluster_version", 2)
-    warm_up(nodes, 1)
-    nodes.lose_frames(lambda frame: frame.kind == "B" and frame.header["flags"] > 68)
-    assert nodes.ask(1, "SELECT 1", ("EVAL", SCRIPT, 1, "n", "a")) == 4
-    assert nodes.heard() == [[b"a"]] * 4 and not nodes.lost

@@ -8,7 +8,6 @@ from cluster.bus.wire import BadFrame
 from cluster.placement.keys import stored_key
 from cluster.timing import timers
 from resp_kv.commands.table import row_of
-from resp_kv.node.node import Node
 from resp_kv.routing.blocking import key_queues as queues
 from resp_kv.routing.blocking.messages import HELD_MS
 from resp_kv.routing.blocking.waiters import RENEW_MS
@@ -286,21 +285,6 @@ def test_a_replica_that_was_cut_off_does_not_undo_a_pop_that_was_delivered(nodes
         for _ in range(50):
             nodes.pass_ms(100)
     assert client.run_patiently("LRANGE", "q", 0, -1) == [b"second"]
-
-
-def test_an_older_node_does_not_undo_a_pop_that_it_is_asked_about(nodes, monkeypatch):
-    receive = nodes[0].blocked.receive
-
-    def receive_without_flags(member, kind, header, key, body):
-        receive(member, kind, {**header, "flags": 0}, key, body)
-
-    monkeypatch.setattr(Node, "cluster_version", 1)
-    for letter in "QSP":
-        monkeypatch.setitem(nodes[0].member.handlers, letter, receive_without_flags)
-    record_pop(nodes, 0, "BLPOP q 0", [b"q", b"1"])        # its reply takes long
-    for _ in range(40):
-        nodes.pass_ms(100)
-    assert nodes.clients[0].run("LRANGE", "q", 0, -1) == []
 
 
 def test_the_coordinator_dies_while_clients_wait(nodes):

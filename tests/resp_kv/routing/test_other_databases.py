@@ -10,10 +10,8 @@ from unittest.mock import patch
 import pytest
 
 from cluster.atomic import opening
-from cluster.placement.cluster_version import COPIED_DOTS
 from cluster.quorum.outcome import MOVED_ON, too_late
 from cluster.repair import fetch
-from resp_kv.node.node import Node
 from resp_kv.routing.move import CrossDatabaseMove
 from resp_kv.shell.storage.field_purger import FieldPurger
 from tests.resp_kv.routing.test_whole_databases import nodes
@@ -138,14 +136,6 @@ def test_a_key_that_expires_while_it_is_moved_is_in_neither(nodes, writes, is_pu
     if is_purged:
         purge_fields(nodes)
     assert finish() == b":1\r\n" and source.run("EXISTS", "k") == target.run("EXISTS", "k") == 0
-
-
-def test_a_key_that_expires_is_in_neither_at_an_older_cluster_version(nodes, monkeypatch):
-    monkeypatch.setattr(Node, "cluster_version", COPIED_DOTS - 1)
-    nodes.clients[0].run("SET", "k", 1, "PX", 20)
-    finish, source, target = begin_move(nodes)
-    nodes.pass_ms(30)
-    assert finish() == b":0\r\n" and source.run("EXISTS", "k") == target.run("EXISTS", "k") == 0
 
 
 def move_with_expiring_fields(nodes, size, is_purged, at_source=(), at_target=()):

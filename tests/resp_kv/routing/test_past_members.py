@@ -3,7 +3,7 @@
 import pytest
 
 from engine.reading.merge import count_passed
-from tests.resp_kv.large import forget, index_records, indexes, purge, repair
+from tests.resp_kv.large import forget, index_records, purge, repair
 from tests.resp_kv.paged import paged
 from tests.resp_kv.replicated import Node, nodes
 
@@ -152,20 +152,6 @@ def test_a_stream_whose_entries_are_acknowledged(nodes):
         consume(nodes.clients[0])
     nodes.lose(0)
     assert passed_when_cold(nodes, lambda: consume(nodes.clients[1])) < PASSED_MAX
-
-
-@pytest.mark.parametrize("history", [deleted, shrunk])
-def test_a_directory_of_an_earlier_cluster_version_becomes_cheap(nodes, history):
-    members = Members(nodes.clients[0].run)
-    for node in nodes:
-        indexes(nodes, node.number).allow_inventories(False)
-    history(members)
-    for _ in range(2):
-        assert passed_when_cold(nodes, members.use) > PAST // 2
-    for node in nodes:
-        indexes(nodes, node.number).allow_inventories(True)
-    passed_when_cold(nodes, members.use)
-    assert passed_when_cold(nodes, members.use) < PASSED_MAX
 
 
 def test_inventories_end_with_the_dead_records(nodes):

@@ -3,9 +3,8 @@
 import pytest
 
 from cluster.bus.wire import AWAITED, MISSED, frame_of, split_frame
-from cluster.placement.cluster_version import NEWEST
 from cluster.placement.keys import stored_key
-from resp_kv.routing import route
+from resp_kv.routing.execute.plain_writes import PlainWriteLog
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes, parsed
 
 SILENT_MS = 250                # after so long new writes go to the next replica
@@ -20,8 +19,8 @@ def nodes(tmp_path):
 
 @pytest.fixture
 def delegating(monkeypatch):
-    """As at cluster version 1, plain writes do not go on in the log."""
-    monkeypatch.setattr(route, "PLAIN_WRITES_IN_LOG", NEWEST + 1)
+    """As where no log can take them, plain writes are delegated."""
+    monkeypatch.setattr(PlainWriteLog, "accepts", lambda *_: False)
 
 
 @pytest.fixture(params=["logged", "delegated"])

@@ -2,7 +2,7 @@
 
 import pytest
 
-from resp_kv.node.node import Node
+from resp_kv.routing.blocking import pending_pops
 from resp_kv.routing.blocking.messages import Message
 from tests.resp_kv.faulty import FaultyNodes
 from tests.resp_kv.rig import ReplyError
@@ -16,9 +16,10 @@ QUEUES = {
     "large sorted set": ("ZADD {t}q " + OLD, "ZADD {t}q 1 paid", "BZPOPMIN {t}q 1", "ZRANK {t}q paid")}
 
 
-@pytest.fixture(params=[2, 3], ids=["plain", "receipts"])
+@pytest.fixture(params=[False, True], ids=["plain", "receipts"])
 def nodes(tmp_path, request, monkeypatch):
-    monkeypatch.setattr(Node, "cluster_version", request.param)
+    if not request.param:
+        monkeypatch.setattr(pending_pops, "may_leave_receipt", lambda *_: False)
     made = FaultyNodes(tmp_path)
     made.open_accounts()
     yield made
@@ -99,7 +100,7 @@ def test_a_pop_keeps_its_place_during_an_election(nodes, through, pop, push, cou
     assert nodes.finish(pushing) == 1
     assert nodes.ask(through, count) == 1
     for pending in [node.blocked.pending_pops for node in nodes]:
-        assert not pending.log.stamps and not pending.legacy_log.stamps
+        assert not pending.log.stamps
 
 
 @pytest.mark.parametrize("through", [0, 1])

@@ -255,3 +255,12 @@ def test_readonly_reads_one_replica_at_other_nodes(nodes):
     nodes.down(0, 1)
     assert client.pipeline(f"GET {key}", f"STRLEN {key}", f"MGET {key}") == [b"1", 1, [b"1"]]
     assert str(client.pipeline("READWRITE", f"GET {key}")[1]).startswith("NOQUORUM")
+
+
+def test_sort_may_read_the_keys_of_its_slot(nodes):
+    for client in nodes.clients:
+        client.pipeline("DEL {t}l", "RPUSH {t}l a b", "SET {t}a 2", "SET {t}b 1")
+        assert client.pipeline("SORT {t}l BY {t}*", "SET {t}b 3", "SORT_RO {t}l BY {t}* GET {t}*") == [
+            [b"b", b"a"], b"OK", [b"2", b"3"]]
+        for pattern in "*{t}", "{t*}", "{other}*", "{}{t}*":
+            assert "may be in different slots" in str(client.run("SORT", "{t}l", "GET", pattern))

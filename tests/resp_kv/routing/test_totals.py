@@ -166,13 +166,6 @@ def test_no_key_is_left_out_if_the_maps_have_no_master_in_common(nodes):
     assert all(sorted(set(program.keys())) == NAMES for program in programs)
 
 
-def test_each_node_lists_its_own_slots_beside_an_older_release(nodes):
-    nodes.use_version(2)
-    [old] = programs_without(nodes, 0, 1)
-    new = Program(nodes)
-    assert new.clients[0].run("DBSIZE") > 0 and are_exact(old, new)
-
-
 @pytest.mark.parametrize("reply", [None, b"", b":1\r\n", b"-ERR no\r\n", b"+01 [[1]]\r\n"])
 def test_a_damaged_answer_says_nothing(reply):
     assert joined_reports([reply]) == Report([], False)

@@ -9,9 +9,7 @@ import pytest
 from cluster.bus.wire import BadFrame, split_frame
 from cluster.placement.keys import stored_key
 from cluster.timing import timers
-from resp_kv.node.node import Node
 from resp_kv.routing.blocking import pop_job
-from resp_kv.routing.blocking.legacy import pop_frames
 from resp_kv.routing.blocking.messages import Message, ticket_in
 from resp_kv.routing.blocking.pop_log import PopLog
 from tests.resp_kv.faulty import FaultyNodes, nodes
@@ -183,25 +181,6 @@ def test_damaged_pops_are_refused(nodes):
 
 
 # -- release 0.3.0 --------------------------------------------------------------------------------
-
-def test_below_cluster_version_3_only_the_older_frames_are_sent_and_stored(nodes, monkeypatch):
-    monkeypatch.setattr(Node, "cluster_version", 2)
-    nodes.ask(0, "RPUSH q a b")
-    frames = record_frames(nodes, lambda frame: is_reply(frame) and frame.target == 1)
-    nodes.begin(1, "BLPOP q 0")
-    nodes.lose(1)
-    assert_at_rest(nodes, (0, 2))
-    assert nodes.ask(0, "LRANGE q 0 -1") == [b"a", b"b"]
-    assert {frame.kind for frame in frames} & {"P", "Q"} == {"P"}
-    assert not any(frame.kind == "X" and frame.body[:1] in (b"p", b"w") for frame in frames)
-    assert nodes[0].blocked.pending_pops.legacy_log.stamps and not nodes[0].blocked.pending_pops.log.stamps
-
-
-@pytest.mark.parametrize("frame", FRAMES, ids=lambda frame: f"status {split_frame(frame)[2]['status']}")
-def test_a_recorded_frame_is_translated_both_ways(frame):
-    header, key, body = pop_frames.translated(*split_frame(frame)[2:])
-    fields = {name: header[name] for name in ("flags", "level", "timeout_ms")}
-    assert pop_frames.frame_for(header["status"], ticket_in(header), key, body, **fields) == frame
 
 
 def test_a_pop_that_release_0_3_0_has_stored_is_put_back_and_leaves_its_log(nodes):

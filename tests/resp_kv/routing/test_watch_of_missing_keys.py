@@ -4,7 +4,6 @@ import pytest
 
 from cluster.placement.keys import stored_key
 from resp_kv.node.host import Timer
-from resp_kv.node.node import Node
 from tests.resp_kv import large
 from tests.resp_kv.faulty import nodes
 from tests.sim.stored import read_record
@@ -87,11 +86,3 @@ def test_renewals_end_with_the_watch(nodes, database):
     sent = len(nodes.delivered)
     nodes.wait_ms(3000)
     assert (1, 0, "X") not in nodes.delivered[sent:] and not nodes[1].rig.node.watches.clients
-
-
-def test_before_version_3_only_dots_travel(nodes, database, monkeypatch):
-    monkeypatch.setattr(Node, "cluster_version", 2)
-    nodes.lose_frames(lambda frame: b"missing" in frame.body)
-    client = watching(nodes, 1, database, "deleted")
-    nodes.wait_ms(2000)
-    assert runs(nodes, client) and not nodes.lost

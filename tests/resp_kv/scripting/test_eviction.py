@@ -173,8 +173,6 @@ def test_the_scripts_of_an_older_node_evict_no_others(rig, few_scripts):
     for number in range(10):
         rig.node.shelf.heard(b"s", b"return %d" % number)
     assert rig.run("EVALSHA", SHA, 1, "n") == 1 and len(rig.node.shelf.scripts) == 5
-    with patch.object(type(rig.node), "cluster_version", 3):
-        assert {key for key, _ in rig.node.shelf.everything()} == {b"s"}
 
 
 def test_the_garbage_of_a_script_is_not_in_the_way_of_the_next(rig, little_memory):

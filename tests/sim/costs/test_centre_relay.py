@@ -5,7 +5,6 @@ from random import Random
 
 import pytest
 
-from cluster.placement.cluster_version import CENTRE_RELAY
 from tests.sim.costs.cluster import simulated
 
 pytestmark = pytest.mark.slow
@@ -66,12 +65,3 @@ def test_nothing_is_relayed_without_two_far_replicas_in_one_centre(dcs):
 def test_short_frames_go_directly():
     with simulated("abb", 70) as cluster:
         assert write_from_a(cluster, "QUORUM", lambda _: [("SET", "k", "v")])[0].frame_count(kinds="ox") == 0
-
-
-def test_the_relay_waits_for_its_cluster_version():
-    with simulated("abb", 70, first_version=CENTRE_RELAY - 1) as cluster:
-        traffic, copies = write_from_a(cluster, "QUORUM")
-        assert traffic.frame_count(kinds="ox") == 0 and copies >= 2
-        cluster.upgrade.ask()
-        cluster.wait_until(lambda: cluster.machines[0].document.cluster_version >= CENTRE_RELAY)
-        assert write_from_a(cluster, "QUORUM")[1] <= 1.5

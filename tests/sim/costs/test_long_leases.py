@@ -84,16 +84,6 @@ def test_near_nodes_keep_the_short_lease(dcs, round_trip_ms):
         assert wait_after_restart_ms(cluster.machines[0]) == SHORT_WAIT_MS
 
 
-def test_long_leases_wait_for_the_upgrade():
-    with simulated("abc", 300, first_version=3) as cluster:
-        use_thinly(cluster, 4000)
-        assert 0 < max(leases_of(machine).left_ms() for machine in cluster.machines) <= 400
-        assert not any(FILE in machine.files for machine in cluster.machines)
-        cluster.upgrade.ask()
-        use_thinly(cluster, 10_000)
-        assert all(leases_of(machine).left_ms() > 400 for machine in cluster.machines)
-
-
 # -- they are safe ----------------------------------------------------------------------------
 
 class Scene:

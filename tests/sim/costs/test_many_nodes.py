@@ -4,7 +4,7 @@ from itertools import combinations
 
 import pytest
 
-from cluster.placement.cluster_version import NEWEST
+from cluster.placement.cluster_version import NEWEST, OLDEST
 from tests.resp_kv.rig import ReplyError
 from tests.sim.costs.cluster import simulated
 
@@ -60,7 +60,7 @@ def test_databases_are_listed_and_flushed(nodes, monkeypatch):
 @pytest.mark.long
 def test_the_last_of_many_members_upgrade_publish_and_pop(monkeypatch):
     monkeypatch.setattr("tests.sim.costs.cluster.PATIENCE_MS", 6000)
-    with simulated("a" * 100, replication=3, partitions=64, first_version=3) as cluster:
+    with simulated("a" * 100, replication=3, partitions=64, first_version=OLDEST) as cluster:
         client, other, popped = cluster.connect(99), cluster.connect(98), []
         assert client.call("KV.TOPOLOGY", "UPGRADE") == NEWEST
         assert len(client.call("KV.NODES")) == 100

@@ -8,7 +8,6 @@ from collections import Counter
 import pytest
 
 from cluster.members.gossip_format import STEPS, VOTE, VOTED
-from cluster.placement.cluster_version import NEWEST
 from cluster.placement.document import DOCUMENT_FILE
 from cluster.placement.keys import stored_key
 from cluster.repair import key_fetch
@@ -50,23 +49,18 @@ def senders(sent, kind):
 
 # -- deciding -------------------------------------------------------------------------------------
 
-@pytest.mark.parametrize(("round_trip_ms", "partitions", "version"), [
-    (300, 16, NEWEST), (200, 16, 3),
-    *[long(ms, 256, version) for ms in (70, 200, 300) for version in (3, NEWEST)]])
-def test_an_operator_gets_through_while_a_node_joins_each_centre(round_trip_ms, partitions, version):
-    round_trips_max = 15 if version == NEWEST else 30      # without a gatherer, each receiver is a rival
-    with growing(round_trip_ms, partitions, first_version=version) as cluster:
+@pytest.mark.parametrize(("round_trip_ms", "partitions"), [
+    (300, 16), *[long(ms, 256) for ms in (70, 200, 300)]])
+def test_an_operator_gets_through_while_a_node_joins_each_centre(round_trip_ms, partitions):
+    with growing(round_trip_ms, partitions) as cluster:
         sent = watch_gossip(cluster)
         join(cluster)
         cluster.wait_ms(1500)
         for node in 1, 5:
-            assert change(cluster, node, changes.reweighed, node, 1.01) < round_trips_max * round_trip_ms
+            assert change(cluster, node, changes.reweighed, node, 1.01) < 15 * round_trip_ms
         sent.clear()
         assert settle(cluster, 120_000) < 10_000
-        if version == NEWEST:
-            assert senders(sent, VOTE) == {0}
-        else:
-            assert not senders(sent, STEPS)
+        assert senders(sent, VOTE) == {0}
 
 
 @pytest.mark.parametrize("fault", ["dead", "without votes"])

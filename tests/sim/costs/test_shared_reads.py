@@ -2,7 +2,6 @@
 
 import pytest
 
-from cluster.placement.cluster_version import NEWEST
 from resp_kv.scripting.lua import Lua
 from tests.resp_kv.rig import ReplyError
 from tests.sim.costs.cluster import simulated
@@ -57,11 +56,10 @@ def test_twenty_clients_of_one_key_take_at_most_five_round_trips_each(dcs, level
 @pytest.mark.parametrize(("dcs", "round_trip_ms", "levels", "database", "changes"), [
     ("aaabbb", 300, ("EACH_QUORUM", "EACH_QUORUM"), 1, {}),
     ("abc", 200, ("ALL", "ALL"), 0, {}),
-    ("abc", 300, ("QUORUM", "QUORUM"), 0, {"lease_reads": False, "first_version": 3}),
+    ("abc", 300, ("QUORUM", "QUORUM"), 0, {"lease_reads": False}),
     ("abc", 200, ("QUORUM", "ONE"), 0, {"lease_reads": False}),
-    *[pytest.param("aaabbbccc", round_trip_ms, ("QUORUM", "QUORUM"), database, {"first_version": version},
-                   marks=pytest.mark.long)
-      for round_trip_ms, database, version in ((200, 0, NEWEST), (300, 1, NEWEST), (300, 0, 3))]])
+    *[pytest.param("aaabbbccc", round_trip_ms, ("QUORUM", "QUORUM"), database, {}, marks=pytest.mark.long)
+      for round_trip_ms, database in ((200, 0), (300, 1), (300, 0))]])
 def test_no_command_fails_on_long_links(dcs, round_trip_ms, levels, database, changes):
     with simulated(dcs, round_trip_ms, jitter=0.3, **changes) as cluster:
         clients = clients_of(cluster, *levels, database)

@@ -2,7 +2,6 @@
 
 import pytest
 
-from cluster.placement.cluster_version import NEWEST
 from tests.resp_kv.rig import ReplyError
 from tests.sim.costs.cluster import simulated
 
@@ -25,13 +24,9 @@ def errors_in(replies):
     return [str(reply) for reply in replies if isinstance(reply, ReplyError)]
 
 
-def in_long(*values):
-    return pytest.param(*values, marks=pytest.mark.long)
-
-
-@pytest.mark.parametrize("round_trip_ms, jitter, version", [(200, 0.1, 4), (300, 0.3, 4), (300, 0.3, 3)])
-def test_plain_writes_do_not_depose_a_distant_leader(round_trip_ms, jitter, version):
-    with simulated("aaabbb", round_trip_ms, jitter=jitter, first_version=version) as cluster:
+@pytest.mark.parametrize("round_trip_ms, jitter", [(200, 0.1), (300, 0.3)])
+def test_plain_writes_do_not_depose_a_distant_leader(round_trip_ms, jitter):
+    with simulated("aaabbb", round_trip_ms, jitter=jitter) as cluster:
         clients = [cluster.connect(node % 6) for node in range(12)]
         clients[0].call("INCR", "{t}first")
         replies = cluster.load(clients, lambda client: [
@@ -86,18 +81,16 @@ def run_sessions(cluster, clients):
     return wrong
 
 
-@pytest.mark.parametrize("dcs, version", [
-    ("abc", NEWEST), ("aaabbb", 3), ("aaabbbccc", NEWEST),
-    in_long("abc", 3), in_long("aaabbb", NEWEST), in_long("aaabbbccc", 3)])
-def test_no_command_fails_for_distance(dcs, version):
-    with simulated(dcs, 300, jitter=0.3, first_version=version) as cluster:
+@pytest.mark.parametrize("dcs", ["abc", "aaabbb", "aaabbbccc"])
+def test_no_command_fails_for_distance(dcs):
+    with simulated(dcs, 300, jitter=0.3) as cluster:
         nodes = 0, len(dcs) // 2, len(dcs) - 1
         clients = [cluster.connect(node, database) for node in nodes for database in (0, 1)]
         assert run_sessions(cluster, clients) == []
 
 
 def test_the_first_script_of_a_partition_needs_one_attempt():
-    with simulated("aaabbbccc", 300, jitter=0.3, first_version=3) as cluster:
+    with simulated("aaabbbccc", 300, jitter=0.3) as cluster:
         leader = cluster.replicas_of("{t}")[0]
         client = cluster.connect((leader + 3) % 9)
         client.pipeline(*[("SET", f"{{t}}{step}", f"{{t}}{step + 1}") for step in range(6)])

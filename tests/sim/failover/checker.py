@@ -11,7 +11,6 @@ from collections import Counter
 from dataclasses import dataclass
 from itertools import combinations
 
-from tests.sim.failover.repeated_sets import without_repetitions
 from tests.sim.history import NO, OK
 from tests.sim.transactions.checker import Anomaly, Operation
 
@@ -20,12 +19,11 @@ from tests.sim.transactions.checker import Anomaly, Operation
 class RegisterOperation(Operation):
     kind: str = ""                         # set, append or read
     value: tuple | None = None             # of the key after it, once it is acknowledged
-    may_repeat: bool = False               # of a SET whose node was at cluster version 1
 
 
 def check_register(operations):
     """The key is empty at first, which counts as the value of a SET with the number 0. Raises Anomaly."""
-    operations = [RegisterOperation(0, -1, -1, OK, kind="set", value=(0,)), *without_repetitions(operations)]
+    operations = [RegisterOperation(0, -1, -1, OK, kind="set", value=(0,)), *operations]
     answered = [one for one in operations if one.result == OK]
     by_number = {one.number: one for one in operations}
     longest = {one.value[0]: one for one in sorted(answered, key=lambda one: len(one.value))}

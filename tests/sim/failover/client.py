@@ -1,11 +1,10 @@
 """Clients that use a bank's register beside its accounts: plain SETs, logged appends and logged reads."""
 
-from cluster.placement.cluster_version import PLAIN_WRITES_IN_LOG
 from tests.sim.failover.checker import RegisterOperation
 from tests.sim.failover.scenario import LEADER
 from tests.sim.transactions.bank import Step, as_transaction, journal_in, text_of
 from tests.sim.transactions.client import Client
-from tests.sim.transactions.workload import WHOLE, Workload
+from tests.sim.transactions.workload import Workload
 
 APPEND = "redis.call('APPEND', KEYS[1], ARGV[1]) return redis.call('GET', KEYS[1])"
 REGISTER_SHARE = 0.7
@@ -40,8 +39,6 @@ class RegisterWorkload(Workload):
         if call.world.options.layout == "sets" and sets and sets[-1].value is None:
             return None if is_kept_from_log(call) else self.append_to_register(call)
         operation = new_operation(call, "set")
-        operation.may_repeat = call.bank.database != WHOLE and call.node is not None and (
-            call.node.front.cluster_version < PLAIN_WRITES_IN_LOG)
         steps = [Step(("SET", call.bank.key("register"), text_of([operation.number])),
                       lambda _: setattr(operation, "value", (operation.number,)))]
         is_logged = call.bank.write_level == "EACH_QUORUM"

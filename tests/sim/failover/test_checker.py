@@ -1,6 +1,5 @@
 """The register's checker accepts what a single Redis could have done, and names each kind of anomaly."""
 
-from dataclasses import replace
 
 import pytest
 
@@ -49,28 +48,16 @@ def test_an_anomaly_is_found(history, what):
         check_register(history)
 
 
-def repeating_set(number, start, end):
-    return replace(plain_set(number, start, end), may_repeat=True)
-
-
 @pytest.mark.parametrize("others", [
     [append(2, 1, 2, 1), append(3, 3, 4, 1), read(4, 10, 11, 1, 3)],
     [append(2, 1, 2, 1), read(3, 10, 11, 1)],
     [append(2, 1, 20, 1), read(3, 10, 11, 1), append(4, 12, 13, 1)],
     [read(2, 1, 2, 1), plain_set(3, 3, 4), read(4, 5, 6, 3), read(5, 10, 11, 1)],
-])
-def test_only_a_set_of_cluster_version_1_may_take_effect_twice(others):
-    assert check_register([repeating_set(1, 0, 9), *others]) is None
-    with pytest.raises(Anomaly):
-        check_register([plain_set(1, 0, 9), *others])
-
-
-@pytest.mark.parametrize("others", [
     [append(2, 10, 11, 1), read(3, 12, 13, 1)],
     [append(2, 10, 11, 1), append(3, 12, 13, 1)],
     [plain_set(2, 10, 11), read(3, 12, 13, 1)],
     [read(2, 10, 11, 0)],
 ])
-def test_it_is_neither_repeated_nor_lost_after_its_answer(others):
+def test_a_set_is_neither_repeated_nor_lost(others):
     with pytest.raises(Anomaly):
-        check_register([repeating_set(1, 0, 9), *others])
+        check_register([plain_set(1, 0, 9), *others])

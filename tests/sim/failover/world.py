@@ -8,7 +8,7 @@ from tests.sim.failover.canaries import CANARIES
 from tests.sim.failover.checker import check_register
 from tests.sim.failover.client import RegisterClient, read_register
 from tests.sim.failover.scenario import LONG
-from tests.sim.history import OK, UNKNOWN
+from tests.sim.history import OK
 from tests.sim.scenario import PARTITIONS
 from tests.sim.transactions.checker import Anomaly
 from tests.sim.transactions.client import Call
@@ -116,11 +116,9 @@ class FailoverWorld(BankWorld):
             check_register(operations)
 
     def check_unnoticed(self):
-        """At cluster version 1, the failure of its coordinator may leave the outcome of a SET unknown."""
         excused = [f"via node {number} " for number in self.victims if self.options.layout == "clean"]
         for operation in self.failed:
-            is_left_open = excused and getattr(operation, "may_repeat", False) and operation.result == UNKNOWN
-            if not is_left_open and not any(text in operation.text for text in excused):
+            if not any(text in operation.text for text in excused):
                 raise Anomaly("a client of a healthy node gets an error", operation)
 
     def last_read(self, bank):

@@ -185,7 +185,7 @@ class Cache:
         writes = [change for change in key.changes if change.connection is not None]
         if self.told[None] > 1:
             raise Anomaly(f"{self} is told {self.told[None]} times that all keys have changed")
-        if writes and writes[0].sent_ms > self.since_ms and writes[0].has_one_log:
+        if writes and writes[0].sent_ms > self.since_ms:
             self.world.judged["counted keys"] += 1
             told = sum(not (self.no_loop and change.connection is self.connection) for change in writes)
             least = told + sum(key.deadlines_ms(one)[1] + TOLD_MS < key.undisputed_ms(one) for one in writes)

@@ -88,7 +88,7 @@ def register_later(own, client, commands):
 @contextmanager
 def ignoring_moves():
     def on_first_document(own, document):
-        if not own.is_selective:
+        if not own.epoch:
             on_document(own, document)
 
     with (answering(Registry, "has_moved", False)(),

@@ -13,7 +13,6 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import count
 
-from cluster.placement.cluster_version import MESSAGES_BY_INTEREST
 from tests.sim.listeners.connection import Connection
 from tests.sim.listeners.world import ListenerWorld
 from tests.sim.transactions.checker import Anomaly
@@ -55,8 +54,6 @@ class Subscription:
         self.connection, self.began_ms = world.connect(self.hear), world.now_ms
         self.owed, self.heard, self.last_of = {}, set(), {}
         self.unpublished = 2 * len(PAUSES_MS)
-        self.is_upgraded = all(one.node.front.cluster_version >= MESSAGES_BY_INTEREST
-                               for one in world.machines if one.node is not None and one.node.front.cluster)
         commands = [(self.command, channel + wildcard)]
         if world.drawing.random() < 0.2:
             commands = [("MULTI",), *commands, ("EXEC",)]
@@ -110,8 +107,6 @@ class Subscription:
                 raise Anomaly(f"{self} misses {text}")
 
     def had_a_way(self, published):
-        """Before the upgrade, subscriptions have no times, so nothing is sent for one that is heard late."""
         machine, link = published.machine, self.link_from(published.machine)
         return machine is self.connection.machine or (
-            machine.generation == published.generation and link.open and link.epoch == published.epoch
-            and (self.is_upgraded or self.world.options.layout == "calm"))
+            machine.generation == published.generation and link.open and link.epoch == published.epoch)

@@ -145,33 +145,6 @@ def test_a_restarted_node_publishes_and_subscribes_before_it_has_met_the_others(
         assert (texts(old), texts(new)) == ([b"from it"], [b"to it"])
 
 
-def test_a_node_that_was_down_during_the_upgrade_publishes_before_it_hears_of_that():
-    with simulated("abc", 20, first_version=3) as cluster:
-        client = client_at(cluster, 0, ("SUBSCRIBE", "c"))
-        cluster.machines[1].crash(False)
-        cluster.upgrade.ask()
-        cluster.wait_until(lambda: cluster.machines[0].document.cluster_version > 3)
-        cluster.machines[1].start()
-        client_at(cluster, 1, ("PUBLISH", "c", "early"))
-        cluster.wait_ms(500)
-        assert texts(client) == [b"early"]
-
-
-def test_subscriptions_and_copies_outlast_the_upgrade():
-    with simulated("aaaaa", replication=3, first_version=3) as cluster:
-        node, other = outsiders(cluster)
-        client = client_at(cluster, node, TRACK, ("GET", "k"), ("SUBSCRIBE", "c"))
-        writer = cluster.connect(other)
-        cluster.upgrade.ask()
-        for number in range(100):
-            writer.call("PUBLISH", "c", number)
-            cluster.wait_ms(30)
-        assert all(machine.node.member.relay.outbox.known.bit_count() == 4 for machine in cluster.machines)
-        writer.call("SET", "k", "1")
-        cluster.wait_ms(10)
-        assert texts(client) == [*[b"%d" % number for number in range(100)], [b"k"]]
-
-
 # -- tracking ---------------------------------------------------------------------------------
 
 READS = [

@@ -1,4 +1,4 @@
-"""At each cluster version, a subscriber hears once of a key that has expired while its node was cut off."""
+"""A subscriber hears once of a key that has expired while its node was cut off."""
 
 import pytest
 
@@ -10,9 +10,9 @@ pytestmark = pytest.mark.slow
 LISTEN = ("CONFIG", "SET", "notify-keyspace-events", "Ex"), ("SUBSCRIBE", "__keyevent@0__:expired")
 
 
-@pytest.fixture(params=[3, 4])
-def cluster(request):
-    with simulated("aaaa", replication=3, first_version=request.param, break_ms=(100, 100)) as made:
+@pytest.fixture
+def cluster():
+    with simulated("aaaa", replication=3, break_ms=(100, 100)) as made:
         yield made
 
 

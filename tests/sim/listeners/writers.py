@@ -28,7 +28,6 @@ class Change:
     acknowledged_ms: float = inf
     shown_ms: float = inf                  # when a linearizable read first returned its value
     connection: Connection = None
-    has_one_log: bool = True               # of a whole database when it was sent; centres need the upgrade
 
     def __str__(self):
         return f"{self.commands} from {self.sent_ms} to {self.acknowledged_ms} ms"
@@ -92,7 +91,6 @@ class WrittenKey:
 
     def send(self, change):
         change.sent_ms, change.connection = self.world.now_ms, self.world.connection_for(self)
-        change.has_one_log = self.world.upgrade.has_one_log()
         self.changes.append(change)
         self.under_way += 1
         change.connection.ask([("SELECT", self.database), *change.commands], partial(self.answered, change))

@@ -5,10 +5,8 @@ from unittest.mock import patch
 
 import pytest
 
-from cluster.placement.cluster_version import EXPIRY_MARKERS
 from cluster.repair.hint_review import HintReview
 from tests.sim.markers.scenario import markers
-from tests.sim.run import failure_of
 from tests.sim.search import marks, passed
 
 pytestmark = pytest.mark.slow
@@ -34,7 +32,3 @@ def test_a_canary_is_caught(search, canary, layout, what):
 def test_the_hint_of_a_node_that_is_no_replica_shrinks(search):
     search.catch_alone(lambda seed: replace(markers(seed, "absent"), nodes=5, hints=True),
                        patch.object(HintReview, "ask_replica", lambda *_: None), "^shrinks", 15)
-
-
-def test_nothing_shrinks_before_the_cluster_version():
-    assert failure_of(replace(markers(1, "repair"), first_version=EXPIRY_MARKERS - 1)).startswith("shrinks")

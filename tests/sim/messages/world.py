@@ -23,7 +23,6 @@ from functools import partial
 from itertools import count
 from unittest.mock import patch
 
-from cluster.placement.cluster_version import MESSAGES_IN_RECEIPTS
 from resp_kv.messages import arrivals
 from resp_kv.messages.bundles import JobMessages
 from tests.sim.failover.scenario import failover
@@ -109,7 +108,7 @@ class MessageWorld(WithConnections, FailoverWorld):
                     raise Anomaly(f"the subscriber at {subscriber.machine} gets {text} twice")
                 if not text.endswith(b"plain") and text[:-1] not in committed:
                     raise Anomaly(f"{text} is published, although it was not committed")
-            if self.options.layout == "clean" and self.options.first_version >= MESSAGES_IN_RECEIPTS:
+            if self.options.layout == "clean":
                 self.check_complete(subscriber, heard)
 
     def check_complete(self, subscriber, heard):

@@ -93,11 +93,11 @@ def test_sets_of_a_busy_key_outlast_their_coordinator(fault):
         assert errors_in(replies) == []
 
 
-@pytest.mark.parametrize("dcs, version, is_seen, is_decided, value", [
-    ("abc", 4, True, True, b"setappended"), ("abc", 4, False, True, b"again"),
-    ("abc", 3, False, False, b"set"), ("aaa", 4, True, False, b"setappended")])
-def test_an_old_write_in_doubt_takes_effect_once(dcs, version, is_seen, is_decided, value):
-    with simulated(dcs, 70, first_version=version) as cluster:
+@pytest.mark.parametrize("dcs, is_seen, is_decided, value", [
+    ("abc", True, True, b"setappended"), ("abc", False, True, b"again"),
+    ("aaa", True, False, b"setappended")])
+def test_an_old_write_in_doubt_takes_effect_once(dcs, is_seen, is_decided, value):
+    with simulated(dcs, 70) as cluster:
         leader, other, _ = cluster.replicas_of("k")
         node, client, errors = cluster.machines[leader].node, cluster.connect(other), []
         client.call("SET", "k", "set")

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from cluster.bus.deadline import new_deadline
-from cluster.placement.cluster_version import NEWEST
+from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.quorum.levels import QUORUM
 from tests.cluster.nodes import Asked
 from tests.sim.costs.cluster import simulated
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.mark.parametrize(("scenario", "seed", "first_version"), [
     pytest.param("tempest", 824002419, NEWEST, id="short queue"),
-    pytest.param("growth", 824002630, 3, id="brief work"),
+    pytest.param("growth", 824002630, OLDEST, id="brief work"),
     pytest.param("growth", 923685153, NEWEST, id="brief work after elections")])
 def test_a_client_is_answered_within_four_time_outs(scenario, seed, first_version):
     options = replace(SCENARIOS[scenario](seed), first_version=first_version)

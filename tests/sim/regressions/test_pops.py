@@ -2,10 +2,12 @@
 
 from dataclasses import replace
 from functools import partial
+from unittest.mock import patch
 
 import pytest
 
 from cluster.timing import timers
+from resp_kv.routing.blocking import pending_pops
 from resp_kv.routing.blocking.at_leader import jobs
 from resp_kv.routing.blocking.at_leader.leader_queues import LeaderQueues
 from resp_kv.routing.blocking.pending_pops import PendingPops, State
@@ -15,13 +17,15 @@ from tests.sim.waiting.scenario import waiting
 
 pytestmark = pytest.mark.slow
 
+without_receipts = patch.object(pending_pops, "may_leave_receipt", lambda *_: False)     # as at low levels
+
 
 def ambushed(ambush, **changes):
-    """The database is spread and begins at cluster version 2, where pops have no receipt."""
     return partial(waiting, modes=("queue",), ambushes=(ambush,) * 3, weather="crashes", schedule=[], nodes=3,
-                   whole_database=False, first_version=2, gossip=False, think_ms=60, **changes)
+                   whole_database=False, gossip=False, think_ms=60, **changes)
 
 
+@without_receipts
 def test_a_pop_is_put_back_once_though_that_takes_long(search):
     """The next replica once took the first one for dead, and did it again."""
     def is_slow_to_undo(pops):
@@ -38,6 +42,7 @@ def test_a_waiter_that_came_after_its_leader_had_resigned_is_not_served_in_a_lat
                  calls(LeaderQueues, "follow_term", lambda queues, leader: not leader.term), 57100269)
 
 
+@without_receipts
 def test_a_pop_is_undone_although_its_node_has_lost_the_last_answers_of_the_others(search):
     def finds_the_living_silent(pops, pop):
         roster = pops.roster

@@ -6,8 +6,8 @@ import pytest
 
 from cluster.commits.fence import Fence
 from cluster.commits.votes import Role
-from cluster.placement.cluster_version import NEWEST
-from resp_kv.routing import route
+from cluster.placement.cluster_version import OLDEST
+from resp_kv.routing.execute.plain_writes import PlainWriteLog
 from tests.sim.clock import stream
 from tests.sim.failover.register import register
 from tests.sim.faults import draw_schedule
@@ -84,7 +84,7 @@ def test_a_hedged_set_that_its_delegate_has_let_yield_is_not_stamped_again(monke
         world.wait_ms(1500)
         assert world.ask("GET", 2).shown == later.value and not write.stamps.restamps
 
-    monkeypatch.setattr(route, "PLAIN_WRITES_IN_LOG", NEWEST + 1)
+    monkeypatch.setattr(PlainWriteLog, "accepts", lambda *_: False)
     ScriptedWorld(script).run()
 
 
@@ -100,7 +100,7 @@ def test_a_stored_set_that_seems_missed_gets_no_stamp_outside_the_log():
 
 
 def upgraded_register(seed):
-    return replace(register(seed), first_version=2)
+    return replace(register(seed), first_version=OLDEST)
 
 
 def test_a_later_set_replaces_none_while_a_staged_command_has_missed_both(search):

@@ -5,7 +5,7 @@ checker.py says what must hold. The seed chooses one of three clusters:
     standalone   has shared its users since it was founded
     directive    has cluster-shared-users, and equal files
     beginning    has the directive too, but only some files have the LEAVERS, until an operator deletes them
-                 node by node. Half of these clusters also have to reach cluster version 4 first
+                 node by node
 
 A node that joins, or has lost its disk, gets the oldest files with a new modification time. Before some
 restarts, the operator adds a user to that node's file, which may still have users that were revoked since.
@@ -13,7 +13,6 @@ restarts, the operator adds a user to that node's file, which may still have use
 
 from dataclasses import replace
 
-from cluster.placement.cluster_version import NEWEST, SHARED_USERS
 from tests.sim.changes import Change
 from tests.sim.clock import stream
 from tests.sim.faults import KINDS, draw_schedule
@@ -43,8 +42,6 @@ def revoked(seed):
     options.schedule = sorted([
         *draw_schedule(random, founders, kinds, random.randint(2, 8), 300, HEAL_MS - 500, 900),
         *draw_schedule(random, founders, ("wipe",), random.randint(0, 1), 2000, HEAL_MS - 500, 500)])
-    if layout_of(seed) == "beginning" and random.random() < 0.5:
-        options.first_version, options.last_ms = SHARED_USERS - 1, 3000
     return options
 
 
@@ -102,8 +99,6 @@ class RevokedWorld(WithConnections, World):
             self.loop.run(self.loop.now_ms + LOOK_MS)
 
     def do_all_share(self):
-        if self.epochs.newest.cluster_version < NEWEST:
-            self.upgrade.ask_once()
         nodes = self.checker.nodes()
         return not self.changes.left and all(
             len(node.members) == len(nodes) and node.front.shared_users and not node.front.is_holding_clients

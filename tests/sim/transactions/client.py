@@ -25,10 +25,6 @@ class Call:
         self.follow_up = None              # may add more operations when the first ones are answered
         world.calls.append(self)
 
-    @property
-    def has_one_order(self):
-        return self.bank.has_one_order and (self.bank.level == "SERIAL" or self.world.upgrade.has_one_log())
-
     def new_operation(self, **fields):
         operation = Operation(len(self.world.operations) + 1, self.world.loop.now_us, **fields)
         self.world.operations.append(operation)

@@ -64,7 +64,7 @@ class Workload:
         call.add(operation, call.bank.append(operation, self.random.choice(("n", "n", "s0", "l"))))
 
     def read(self, call):
-        operation = call.new_operation(is_leaderless=not call.has_one_order)
+        operation = call.new_operation(is_leaderless=not call.bank.has_one_order)
         call.add(operation, call.bank.read(operation, self.random.choice((*ACCOUNTS, "n"))))
 
     def lock(self, call):

@@ -61,7 +61,7 @@ def check_order(calls, way_us=0):
     """`way_us` is how much longer a command or a reply may be on its way between data centres."""
     margin_us = MARGIN_US + way_us
     pushes = {element: call for call in calls for element in call.given}
-    waits = [call for call in calls if call.may_wait and call.has_one_log]
+    waits = [call for call in calls if call.may_wait]
     for later in [call for call in waits if call.taken]:
         key = pushes[later.taken[0]].keys[0]
         for earlier in waits:

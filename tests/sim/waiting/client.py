@@ -39,7 +39,6 @@ class Call:
         self.start_us, self.end_us, self.reply = world.loop.now_us, None, None
         self.machine = world.machines[world.draw_node(world.random)]
         self.node = self.machine.node
-        self.has_one_log = world.upgrade.has_one_log()
         world.calls.append(self)
         world.trace.note("client", repr(self))
         if self.node is None:

@@ -18,12 +18,18 @@ def no_witnesses(roster, key, origin):
 @pytest.mark.slow
 @pytest.mark.parametrize("owner, name, broken, kind, changes, first", [
     (pending_pops, "whom_to_ask", no_witnesses, "link", {}, 1),
-    (pending_pops, "whom_to_ask", no_witnesses, "link", {"whole_database": True}, 5),
-    (OwnPops, "answer_about", lambda *_: Message.RETURNED, "kill", {"first_version": 2}, 1)])
+    (pending_pops, "whom_to_ask", no_witnesses, "link", {"whole_database": True}, 5)])
 def test_a_run_passes_and_fails_with_a_canary(search, owner, name, broken, kind, changes, first):
     changes = {"whole_database": False, "modes": ("queue",), **changes}
     search.catch_alone(lambda seed: bystanders(seed, kind, **changes), patch.object(owner, name, broken),
                        "delivered twice", first)
+
+
+@pytest.mark.slow
+@patch.object(pending_pops, "may_leave_receipt", lambda *_: False)
+def test_an_origin_has_no_delivered_pop_without_a_receipt_put_back(search):
+    search.catch_alone(lambda seed: bystanders(seed, "kill", whole_database=False, modes=("queue",)),
+                       patch.object(OwnPops, "answer_about", lambda *_: Message.RETURNED), "delivered twice")
 
 
 @pytest.mark.slow

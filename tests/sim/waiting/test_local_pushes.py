@@ -19,6 +19,6 @@ def test_local_pushes_are_delivered():
 @pytest.mark.slow
 def test_a_backlog_of_pops_and_of_pushes_to_both_logs_is_served_in_time():
     """The two logs must not take turns, each of which waits for a commit at 300 ms."""
-    options = replace(make_distant(local_pushes(712001117)), first_version=3)
+    options = replace(make_distant(local_pushes(712001117)), first_version=4)
     calls = world_of(options).run().calls
     assert any(call.is_local and call.end_us - call.start_us > 600_000 for call in calls)

@@ -20,7 +20,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from unittest.mock import patch
 
-from cluster.placement.cluster_version import WATCH_OF_MISSING_KEYS
 from resp_kv.node.watches import Watches
 from resp_kv.routing.execute import watching
 from tests.sim.transactions.checker import Anomaly
@@ -86,7 +85,7 @@ class WatchWorld(WithConnections, BankWorld):
                                partial(self.visit, watcher))
 
     def visit(self, watcher, reply):
-        watcher.has_begun = reply == b"OK" and self.options.first_version >= WATCH_OF_MISSING_KEYS
+        watcher.has_begun = reply == b"OK"
         if watcher.has_begun and watcher.is_touched:
             visitor, (name, *words) = self.connect(), self.drawing.choice(VISITS)
             visitor.ask([("SELECT", watcher.database), ("MULTI",), (name, watcher.key, *words), ("EXEC",)],

@@ -129,7 +129,7 @@ class Client:
             self.stalled.append(call)
         machine = world.machines[world.draw_node(self.random) if call else self.number % len(world.machines)]
         if machine.node is not None:
-            self.call = world.canary.connect(self, machine, self.random.choice(world.levels_at(machine)))
+            self.call = world.canary.connect(self, machine, self.random.choice(world.levels()))
         return machine.node is not None
 
 

@@ -4,7 +4,6 @@ from functools import partial
 
 import pytest
 
-from cluster.placement.cluster_version import ONE_LOG_ACROSS_CENTRES
 from cluster.quorum.levels import LOCAL_QUORUM
 from cluster.topology.changes import replicated
 from tests.resp_kv.rig import ReplyError
@@ -14,7 +13,6 @@ pytestmark = pytest.mark.slow
 FLUSHING = ("MULTI",), ("SET", "a", 1), ("FLUSHDB",), ("SET", "b", 1), ("KEYS", "*"), ("EXEC",)
 FLUSHED = [b"OK", b"OK", b"OK", [b"b"]]
 FLUSHING_SCRIPT = "EVAL", "return redis.call('FLUSHDB')", 0
-BEFORE = ONE_LOG_ACROSS_CENTRES - 1
 SETTLE_MS = 1500
 
 
@@ -151,28 +149,6 @@ def test_a_large_list_of_a_local_log_stays_usable_after_a_flush_in_a_transaction
 
 # -- changes ----------------------------------------------------------------------------------------
 
-def test_the_upgrade_takes_blocked_clients_and_plain_writes_along():
-    with simulated("abc", 70, first_version=BEFORE) as cluster:
-        clients = [connect(cluster, node) for node in range(3)]
-        for refused in FLUSHING, [FLUSHING_SCRIPT]:
-            with pytest.raises(ReplyError, match="(?i)flush"):
-                clients[0].pipeline(*refused)
-        served = block(cluster, (2, 0, 1, 2))
-        cluster.loop.call_later(300, cluster.upgrade.ask)
-        lengths = cluster.load(clients, lambda client: [
-            ("SET", client.number, "abc"), ("SET", client.number, "a"), ("APPEND", client.number, "b")], 4000)
-        assert set(lengths) == {2} and all(roster.orders_centres for roster in rosters(cluster))
-        check_served_in_order(cluster, clients[0], served, 4)
-
-
-def test_a_leader_flushes_for_a_node_that_has_heard_of_the_upgrade_first():
-    with simulated("abc", 2, first_version=BEFORE) as cluster:
-        _, stranger = leader_and_stranger(cluster)
-        rosters(cluster)[stranger].orders_centres = True
-        client = connect(cluster, stranger)
-        assert client.pipeline(*FLUSHING) == FLUSHED
-        assert client.call("FLUSHDB") == b"OK" and client.call("DBSIZE") == 0
-
 
 @pytest.mark.parametrize("level", ["QUORUM", "LOCAL_QUORUM"])
 def test_blocked_clients_and_counters_outlast_a_data_centre_that_comes_and_goes(level):
@@ -212,10 +188,7 @@ def test_no_command_of_the_active_site_waits_for_its_standby(level):
         assert set(masters_at(cluster, 4)) == {3, 4}
 
 
-def test_each_zone_names_its_own_masters_before_and_after_the_upgrade():
-    with simulated("abc", 2, first_version=BEFORE) as cluster:
-        assert [set(masters_at(cluster, node)) for node in range(3)] == [{0}, {1}, {2}]
-        cluster.upgrade.ask()
-        cluster.wait_until(lambda: all(roster.orders_centres for roster in rosters(cluster)))
+def test_each_zone_names_its_own_masters():
+    with simulated("abc", 2) as cluster:
         cluster.wait_ms(SETTLE_MS)
         assert [set(masters_at(cluster, node)) for node in range(3)] == [{0}, {1}, {2}]

@@ -4,7 +4,6 @@ from dataclasses import replace
 
 import pytest
 
-from cluster.placement.cluster_version import NEWEST, ONE_LOG_ACROSS_CENTRES
 from tests.sim.distance import make_distant
 from tests.sim.failover.scenario import LONG
 from tests.sim.faults import Fault
@@ -13,6 +12,7 @@ from tests.sim.run import digest_of, run_many, world_of
 from tests.sim.scenario import PARTITIONS
 from tests.sim.transactions.leaders import Ambush
 from tests.sim.whole.scenario import LAYOUTS, whole
+from tests.sim.whole.workload import VERSIONED
 
 
 def struck(kind, duration_ms, **changes):
@@ -29,11 +29,15 @@ def test_a_history_is_linearizable(layout):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first_version", [ONE_LOG_ACROSS_CENTRES - 1, NEWEST])
 @pytest.mark.parametrize("layout", ["clean", "five"])
-def test_so_is_one_across_data_centres(layout, first_version):
-    options = replace(make_distant(whole(LAYOUTS.index(layout))), first_version=first_version)
+def test_so_is_one_across_data_centres(layout):
+    options = make_distant(whole(LAYOUTS.index(layout)))
     assert sum(operation.result == OK for operation in world_of(options).run().operations) > 30
+
+
+def test_so_is_one_with_versioned_writes():
+    options = replace(whole(0), families="s" + VERSIONED)
+    assert sum(operation.result == OK for operation in world_of(options).run().operations) > 40
 
 
 @pytest.mark.long

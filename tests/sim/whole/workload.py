@@ -41,10 +41,9 @@ MEMBERS = ("a", "b", "c", "d")
 
 
 class Workload:
-    """`deadline_ms()` returns the deadline for a key. Flushes and listings are drawn if `has_one_log()`."""
+    """`deadline_ms()` returns the deadline for a key."""
 
-    def __init__(self, random, options, deadline_ms, has_one_log=lambda: True):
-        self.has_one_log = has_one_log
+    def __init__(self, random, options, deadline_ms):
         self.random, self.options, self.deadline_ms = random, options, deadline_ms
         self.keys = [family + digit for family in options.families for digit in "01"]
         self.numbers, self.values = count(1), count(1)
@@ -83,9 +82,9 @@ class Workload:
     def command(self, write_share):
         random = self.random
         is_write, chance = random.random() < write_share, random.random()
-        if is_write and chance < self.options.flushing and self.has_one_log():
+        if is_write and chance < self.options.flushing:
             return ("FLUSHDB",)
-        if not is_write and chance < LISTING_SHARE and self.has_one_log():
+        if not is_write and chance < LISTING_SHARE:
             return random.choice((("KEYS", "*"), ("DBSIZE",)))
         family = random.choice(self.options.families)
         may_stray = family not in ("x", VERSIONED)

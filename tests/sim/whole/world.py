@@ -3,7 +3,6 @@
 from dataclasses import replace
 from math import ceil
 
-from cluster.placement.cluster_version import VERSIONED_WRITES_IN_BATCHES
 from tests.resp_kv.replicated import WAIT_DISK, WAIT_TURN
 from tests.sim.call_world import CallWorld
 from tests.sim.clock import EPOCH_MS
@@ -15,7 +14,7 @@ from tests.sim.whole.canaries import CANARIES
 from tests.sim.whole.checker import check_linearizable
 from tests.sim.whole.client import DATABASE, Call, Client, Reader
 from tests.sim.whole.operation import Form, Operation
-from tests.sim.whole.workload import VERSIONED, Workload
+from tests.sim.whole.workload import Workload
 
 PATIENCE_MS = 30_000
 LOOK_MS = 20
@@ -59,12 +58,9 @@ class WholeWorld(CallWorld):
     node_class = WholeNode
 
     def __init__(self, options, keep_trace=False):
-        if options.first_version < VERSIONED_WRITES_IN_BATCHES:
-            options = replace(options, families=options.families + VERSIONED)
         super().__init__(replace(options, canary=""), keep_trace)
         self.canary, self.leaders = CANARIES[options.canary](self), WholeLeaders(self)
-        self.workload = Workload(self.stream("workload"), options, self.draw_deadline,
-                                 self.upgrade.has_one_log)
+        self.workload = Workload(self.stream("workload"), options, self.draw_deadline)
         self.calls, self.failed, self.victims, self.deadlines = [], [], set(), set()
         self.hurried_ms = 0
         self.keys = [self.key_named(DATABASE, "s0", "plain")]
@@ -75,15 +71,12 @@ class WholeWorld(CallWorld):
     def watching(self):
         return self.canary.running()
 
-    def levels_at(self, machine):
-        """Return the levels that a new connection may have. Until its node has heard of the upgrade, data
-        centres need SERIAL. The levels that need every data centre are left out where one may fail but no
-        command may."""
+    def levels(self):
+        """Return the levels that a new connection may have. Those that need every data centre are left out
+        where one may fail but no command may."""
         options, usual = self.options, [None, ("QUORUM", "QUORUM")]
         if not options.dcs:
             return usual
-        if not machine.node.coordinator.roster.orders_centres:
-            return [("SERIAL", "SERIAL")]
         highest = ("ALL", "EACH_QUORUM") if options.layout in ("calm", "three", "five") else ()
         return 2 * usual + [(level, level) for level in ("SERIAL", *highest)]
 
@@ -124,7 +117,7 @@ class WholeWorld(CallWorld):
     def audit(self, machine):
         """A node that has just been started may refuse at first."""
         for _ in range(AUDITS_MAX):
-            call, operations = Call(self, machine, self.levels_at(machine)[0]), self.workload.audit()
+            call, operations = Call(self, machine, self.levels()[0]), self.workload.audit()
             for operation in operations:
                 call.add(operation)
             call.send()

@@ -2,7 +2,7 @@
 
 They find or elect the leader like any job. Each may be repeated at will, because it goes by the receipt of
 its ticket (receipts.py), so they need no tickets of the executor. RETURN and RECLAIM also serve spread
-databases, from cluster version 3 on. Their word is then a key of the pop.
+databases. Their word is then a key of the pop.
 
     body   := "w" | operation u8 | origin u16 | session u64 | number u64 | rank u64 | time-out u64 | words
     reply  := a string: the outcome of a receipt, or one of those below, and what belongs to it

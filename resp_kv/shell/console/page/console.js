@@ -135,7 +135,7 @@ const DOINGS = { move: "is receiving partitions", refill: "is copying its data f
 
 const doing = (reason) => DOINGS[reason] ?? "is receiving data";
 
-// The `transfer0:...` lines of all nodes, summed up by receiver and reason. A node of release 0.2.0 has none.
+// The `transfer0:...` lines of all nodes, summed up by receiver and reason.
 function transfersIn(infos) {
   const found = new Map();
   for (const [name, line] of infos.flatMap(Object.entries)) {

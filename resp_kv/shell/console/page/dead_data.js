@@ -18,7 +18,7 @@ export async function lookAtDeadData() {
   for (const { node, answers, failure } of await askAll([["INFO", "engine"]])) {
     if (failure) continue;
     const info = fieldsOf(answers[0].value ?? "");
-    const note = answers[0].error ?? info.dead_held_by ?? "Releases before 0.5.0 give no estimate";
+    const note = answers[0].error ?? info.dead_held_by;
     if (note) notes.push(made("p", `${node}: ${note}`));
     if (+info.dead_estimated_ms) {
       rows.push([node, ...Object.values(COLUMNS).map((names) => size(names.reduce((sum, name) => sum + +info[name], 0)))]);

@@ -25,5 +25,5 @@ export async function lookAtHotKeys() {
   fill(at("hot-partitions"), ["partition", "database", ...LOAD_COLUMNS],
     partitions.map((row) => [row.partition, row.database, ...loadOf(row)]), "");
   write(at("hot-missing"), missing.length
-    ? `The clients of ${missing.join(", ")} are not counted: no answer, or a release before 0.5.0.` : "");
+    ? `The clients of ${missing.join(", ")} are not counted: no answer.` : "");
 }

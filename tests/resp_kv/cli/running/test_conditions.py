@@ -21,11 +21,11 @@ def in_both_kinds(changes):
     return whole
 
 
-def across_centres(version=4, level="QUORUM"):
+def across_centres(level="QUORUM"):
     rows = {1: {"replicas": ["a:1", "b:1", "c:1"]}}
     witnesses = [mixed_use.Witness("a:1", "a", SHIPPED, rows),
                  mixed_use.Witness("b:1", "b", SHIPPED | {"write-consistency": level}, rows)]
-    return any(mixed_use.of_witnesses(witnesses, version))
+    return any(mixed_use.of_witnesses(witnesses))
 
 
 def clocks(apart_ms):
@@ -37,7 +37,6 @@ CHECKS = {
     "default [level]": lambda: (all(map(in_both_kinds, [
         {"write-consistency": "ONE"}, {"user-consistency": "app WRITE ONE"},
         {"user-consistency": "app READ ONE"}])), in_both_kinds({})),
-    "cluster version 4": lambda: (across_centres(version=3), across_centres()),
     "`LOCAL` level": lambda: (across_centres(level="LOCAL_QUORUM"), across_centres()),
     "sloppy-quorum no": lambda: (list(conditions.for_fallbacks(nodes(), FOUR)), [
         *conditions.for_fallbacks(nodes(), THREE),

@@ -9,11 +9,11 @@ SHIPPED = {"sloppy-quorum": "yes", DIRECTIVE: "no", "read-consistency": "QUORUM"
 FIVE = Layout(members=5, copies=3, data_centres=1, is_standalone=True)
 
 
-def told(changes, layout=FIVE, version="0.4.0"):
+def told(changes, layout=FIVE):
     """Return findings and recommendations where node b has these changes. None removes a directive."""
     settings = {name: value for name, value in (SHIPPED | changes).items() if value is not None}
-    return of_settings([{"address": "a:1", "settings": SHIPPED, "version": "0.4.0"},
-                        {"address": "b:1", "settings": settings, "version": version}], layout)
+    nodes = [{"address": "a:1", "settings": SHIPPED}, {"address": "b:1", "settings": settings}]
+    return of_settings(nodes, layout)
 
 
 @pytest.mark.parametrize("changes", [
@@ -37,12 +37,6 @@ def test_a_setting_is_named_with_its_node(name, value):
 def test_a_number_of_replicas_is_judged_by_the_copies():
     assert told({"write-consistency": "TWO"}, FIVE._replace(copies=5))[0]
     assert told({}, FIVE._replace(copies=1))[0][0].startswith("replication-factor is 1")
-
-
-def test_a_node_of_the_release_before_is_named_where_it_has_fallbacks():
-    [finding], _ = told({DIRECTIVE: None}, version="0.3.0")
-    assert finding.startswith("b:1 runs release 0.3.0")
-    assert told({DIRECTIVE: None}, FIVE._replace(members=3), "0.3.0") == ([], [])
 
 
 def test_a_low_level_beside_spread_databases_is_only_mentioned():

@@ -5,7 +5,6 @@ import random
 
 import pytest
 
-from resp_kv.node.node import Node
 from tests.resp_kv.commands.hashes.servers import ThreeNodes, fill, numbered
 from tests.resp_kv.commands.hashes.test_field_expiry_splits import Split
 from tests.resp_kv.replicated import parsed
@@ -122,18 +121,6 @@ def test_what_libraries_and_users_look_for(alone):
         assert b"no permissions" in alone(f"ACL DRYRUN u {line}")
     assert alone("FT.SEARCH") == "ERR unknown command 'FT.SEARCH': resp-kv has JSON, but not search (FT.*)"
     assert alone("bf.add f x").endswith("but not Bloom filters (BF.*)")
-
-
-def test_all_is_refused_until_the_upgrade(server, monkeypatch):
-    server("JSON.SET d $ 1")
-    payload = server("DUMP d")
-    server("DEL d")
-    monkeypatch.setattr(Node, "cluster_version", property(lambda node: 2))
-    for words in (("JSON.SET d $ 1",), ("JSON.GET d",), ("JSON.MSET d $ 1 e $ 1",), ("JSON.DEBUG MEMORY d",),
-                  ("EVAL", CALL, 1, "d", "JSON.SET", "d", "$", 1), ("RESTORE d 0", payload)):
-        assert "needs cluster version 3: run `resp-kv cluster upgrade`" in server(*words), words
-    assert server("MODULE LIST") == [] and server("COMMAND INFO json.get") == [None]
-    assert server("EXISTS d e") == 0
 
 
 @pytest.mark.parametrize(("earlier", "later", "outcome"), [

@@ -129,3 +129,8 @@ def test_clients_that_listen_or_watch_and_those_closed_at_a_limit(rig):
     rig.new_client().raw(b"*2\r\n$4\r\nECHO\r\n$3000000\r\n" + bytes(2_000_000))
     assert {"pubsub_clients": "1", "watching_clients": "2", "total_watched_keys": "2",
             "client_query_buffer_limit_disconnections": "1"}.items() <= fields(rig.run("INFO")).items()
+
+
+def test_a_script_has_the_version_and_a_clock(rig):
+    assert rig.run("EVAL", "return {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM}", 0) == [b"7.4.7", 0x070407]
+    assert rig.run("EVAL", "local began = os.clock() while os.clock() == began do end return 1", 0) == 1

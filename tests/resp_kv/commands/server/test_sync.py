@@ -50,10 +50,3 @@ def test_messages_would_get_into_the_file(rig, requests):
     rig.run("HELLO", 3)
     rig.run("CLIENT", "TRACKING", "ON")
     assert "gets messages" in str(rig.run("SYNC")) and not requests
-
-
-def test_keys_wait_for_the_cluster_version(rig, requests, monkeypatch):
-    monkeypatch.setattr(type(rig.node), "cluster_version", 2)
-    assert str(rig.run("SYNC")).startswith("ERR SYNC needs cluster version 3") and not requests
-    run_all(rig, "REPLCONF rdb-only 1 rdb-filter-only functions", "SYNC")
-    assert len(requests) == 1

@@ -2,8 +2,6 @@ import random
 
 import pytest
 
-from resp_kv.node.node import Node
-
 BAD_OFFSET = "ERR bit offset is not an integer or out of range"
 NOT_INTEGER = "ERR value is not an integer or out of range"
 
@@ -133,8 +131,6 @@ def test_the_operations_of_redis_8_bit_by_bit(rig, operation):
             assert rig.run("GETBIT", "result", at) == bool(RULES[operation](first, sum(others)))
 
 
-def test_they_wait_for_the_cluster_version(rig, monkeypatch):
+def test_a_difference_needs_two_sources(rig):
     assert "at least two source keys" in str(rig.run("BITOP", "diff", "result", "a"))
-    monkeypatch.setattr(Node, "cluster_version", property(lambda node: 2))
-    assert "BITOP ONE needs cluster version 3" in str(rig.run("BITOP", "one", "result", "a"))
     assert rig.run("BITOP", "OR", "result", "a") == 0

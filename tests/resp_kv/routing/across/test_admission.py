@@ -75,16 +75,6 @@ def test_the_quorum_of_one_of_two_centres():
         assert cluster.connect(3).pipeline(*two_sets("b")) == [b"OK"] * 2
 
 
-def test_a_cluster_before_its_upgrade():
-    with simulated("aaa", partitions=PARTITIONS, first_version=3) as cluster:
-        error = refusal(cluster, two_sets)
-        assert "cluster upgrade" in error and "PORT/1," in error and PIPELINE in error
-        assert "cluster upgrade" in refusal(cluster, lambda key: [["WATCH", "a", key]])
-        cluster.upgrade.ask()
-        cluster.wait_until(lambda: cluster.machines[0].node.front.cluster_version > 3)
-        assert cluster.connect(0).pipeline(*two_sets("b")) == [b"OK"] * 2
-
-
 @pytest.mark.parametrize("at_own_node", [(), ("CLIENT ID",)])
 def test_a_whole_database_beside_a_spread_one(cluster, at_own_node):
     error = refusal(cluster, lambda key: multi("SET a 1", "SELECT 1", f"SET {key} 1", *at_own_node))

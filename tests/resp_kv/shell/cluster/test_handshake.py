@@ -220,9 +220,3 @@ def test_two_secrets_let_nobody_in_who_has_neither():
     for opener, acceptor in with_secrets((NEW, OLD), (OTHER,)), with_secrets((b"",), (NEW, OLD)):
         with pytest.raises(Refusal, match="the cluster-secret differs"):
             greet(opener, acceptor)
-
-
-def test_a_cluster_of_version_1_hears_one_proof_under_the_old_secret():
-    opener, acceptor = with_secrets((NEW, OLD), (NEW, OLD))
-    _, _, (_, body), _ = greet(opener, acceptor, ANNE._replace(cluster="c" * 40, oldest=1))
-    assert body.index(b"{") == 64 and acceptor.secret == OLD

@@ -61,7 +61,7 @@ def test_every_live_directive_arrives_unchanged():
 def process(record, number, folder):
     """Return a ProcessGroup that has only settings."""
     node = SimpleNamespace(config=Config(), client_id_base=0, shared_users=None)
-    group = ProcessGroup(Place(record, number, [], folder, lambda _: False), node)
+    group = ProcessGroup(Place(record, number, [], folder), node)
     group.users.news = lambda fields: {}
     return group
 

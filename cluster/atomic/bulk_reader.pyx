@@ -109,7 +109,7 @@ cdef class BulkReader(KeyReader):
             self.stop_comparing()
         elif self.view.execution is not None:
             reached("a comparison ends")
-            self.view.take_compared(equal)
+            self.view.reads.take_compared(equal)
             self.view.execution.note_progress()
         self.send_more()
 

@@ -53,7 +53,7 @@ cdef class Claiming:
             raise NeedsDisk
         cdef State known = self.opening.read_state(source)
         return all([one.state is not None and merge(known, one.state) == known
-                    for one in view.copies_of(source)])
+                    for one in view.reads.copies_of(source)])
 
     def claim(self, bytes source, bytes items, bytes target, tuple state):
         """An earlier RENAME that is staged may still fail, so it is waited for."""
@@ -71,8 +71,8 @@ cdef class Claiming:
                     yield from steps.write([claim], ALL)):
                 claim = None
             self.made[items] = state, claim
-        if view.copies is not None:
-            view.copies.pop(source, None)
+        if view.reads.copies is not None:
+            view.reads.copies.pop(source, None)
         view.forget(source)
         view.forget(target)
 

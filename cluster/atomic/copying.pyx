@@ -14,7 +14,6 @@ changed.
 
 from cluster.atomic.opening cimport Opening, name_of
 from cluster.atomic.view cimport View
-from cluster.atomic.writer_name cimport collection_actor
 from cluster.errors import NeedsDisk, StoreError
 from cluster.items.index cimport ItemIndex
 from cluster.items.layout cimport LiveItem, live_item, prefix_for, put_version, subkey_of
@@ -133,7 +132,7 @@ cdef class Copying:
                 self.left_out.add(subkey)
                 continue
             version = put_version(self.prefix, subkey, item.value, self.generation,
-                                  collection_actor(self.view))
+                                  self.view.collection_actor)
             version.lend(&row)
             self.checksum += live_item(version.key, &row, None).digest
             portion.append(version)

@@ -38,6 +38,8 @@ from cluster.atomic import write_limit
 from cluster.atomic.bulk_reader import reader_class_for
 from cluster.atomic.command_time cimport command_time_ms
 from cluster.atomic.large import LargeCollections, MustLock
+from cluster.atomic.logged_view cimport logged_view
+from cluster.atomic.view cimport unlogged_view
 from cluster.bus.deadline import is_brief_work
 from cluster.bus.deadline cimport Waits
 from cluster.bus.roster cimport Roster
@@ -97,10 +99,13 @@ cdef class Execution(Proposer):
         self.levels, self.leader, self.read_level = task.levels, task.leader, task.levels.read
         self.keys = {key: None for key in task.keys}
         self.key = task.keys[0] if task.keys else None
-        self.view = View.__new__(View)
-        self.view.prepare(coordinator.clock, coordinator.roster.actor, task.leader)
+        cdef dict locked = None if task.gathers else self.keys
+        if task.leader is None:
+            self.view = unlogged_view(coordinator, locked)
+        else:
+            self.view = logged_view(coordinator, locked, task.leader)
         self.view.pair_bytes_max, self.view.siblings_max = task.pair_bytes_max, task.siblings_max
-        self.view.large_class, self.view.locked = LargeCollections, None if task.gathers else self.keys
+        self.view.large_class = LargeCollections
         return 0
 
     cpdef start(self):
@@ -213,17 +218,17 @@ cdef class Execution(Proposer):
         if self.drop_if_unwanted():
             return
         end_wait(&self.deadline.waits, self.coordinator.env)
-        view.ask(self.coordinator, self.read_level, self.leader is None and len(self.keys) != 0, self)
-        if view.must_wait():
+        view.ask(self.read_level, self)
+        if view.source.must_wait():
             begin_wait(&self.deadline.waits, self.coordinator.env, FOR_LOCK)
             self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
             return
         if self.defers_reading():
             return
-        view.look_ahead(self.task.reads)
-        if self.leader is not None and (self.task.runs_script or view.lacks()):
+        view.source.look_ahead(self.task.reads)
+        if self.leader is not None and (self.task.runs_script or view.reads.lacks()):
             self.widen_first_read()
-        if view.lacks():
+        if view.reads.lacks():
             self.read_wanted()             # at first, or what it came to before others were in its way
         else:
             self.step()
@@ -239,7 +244,7 @@ cdef class Execution(Proposer):
         if self.leader is not None and self.read_level != self.leader.level and (
                 self.read_level == SERIAL or not is_majority(self.read_level, plan.count)):
             self.read_level = self.leader.level
-        self.view.whole = self.read_level == QUORUM or is_majority(self.read_level, plan.count)
+        self.view.source.whole = self.read_level == QUORUM or is_majority(self.read_level, plan.count)
         return True
 
     cdef object partitions(self):
@@ -324,13 +329,13 @@ cdef class Execution(Proposer):
             return
         if self.reader is not None and self.keys and self.locks.waiting:
             note_turn(self, read_ms)
-        if view.seen_writes is not None and self.failure is None:
+        if view.overlay.seen_writes is not None and self.failure is None:
             self.complete_writes()
         cdef list changes = None if self.failure is not None else view.changes()
         if not changes:
             self.end_reading()
             return
-        if self.keys and not self.may_change(view.written):
+        if self.keys and not self.may_change(view.overlay.written):
             return
         if is_too_large(view, changes):
             self.end(write_limit.TOO_LARGE)
@@ -367,26 +372,26 @@ cdef class Execution(Proposer):
         arranged."""
         cdef View view = self.view
         self.runs += 1
-        if self.keys and (view.states or view.dropped or self.runs > 1):
-            view.guessing = self.coordinator.replica
+        if self.keys and (view.reads.states or view.reads.dropped or self.runs > 1):
+            view.reads.may_guess = True
         view.begin()
         self.failure, self.retry = None, NO_RETRY
         try:
             try:
                 self.reply = self.task.run(view)
             finally:
-                if view.wanted:
+                if view.reads.wanted:
                     view.drop_guesses()
-            if view.used is not None and not view.lacks():
+            if view.used is not None and not view.reads.lacks():
                 view.finish()
         except NeedsDisk:
-            if view.held_key is not None:
+            if view.overlay.held_key is not None:
                 self.wait_for_mark()
                 return False
             self.look_ahead()
             if view.used is None or not view.used.is_loading:
                 self.read_wanted()
-            elif self.lock_more(view.states):
+            elif self.lock_more(view.reads.states):
                 self.load()
             return False
         except (StoreError, ValueError) as error:
@@ -398,12 +403,12 @@ cdef class Execution(Proposer):
             elif self.failure is outcome.MOVED_ON:
                 self.end(self.failure, RETRY_MOVED)
                 return False
-        if view.lacks():                   # it was run on guesses
+        if view.reads.lacks():                   # it was run on guesses
             self.look_ahead()
             self.read_wanted()
             return False
-        if self.keys and view.is_outdated():
-            if self.lock_more(view.states):
+        if self.keys and view.source.is_outdated():
+            if self.lock_more(view.reads.states):
                 self.forget_read()
                 self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
             return False
@@ -411,7 +416,7 @@ cdef class Execution(Proposer):
 
     def wait_for_mark(self):
         """A transaction holds a key of the last run. Its next step needs the locks of this task."""
-        key, lane = self.view.held_key, self.view.held_lane
+        key, lane = self.view.overlay.held_key, self.view.overlay.held_lane
         if not self.keys:
             self.end(IN_USE, RETRY_LOCKED)
         elif self.task.is_impatient and not names_one_key(self):
@@ -422,7 +427,7 @@ cdef class Execution(Proposer):
             begin_wait(&self.deadline.waits, self.coordinator.env, FOR_LOCK)
             del self.locks.running[self]
             self.runs = 0
-            self.view.copies = self.view.wanted_copies = None
+            self.view.reads.copies = self.view.reads.wanted_copies = None
             self.forget_read()
             self.unlock()
 
@@ -479,10 +484,10 @@ cdef class Execution(Proposer):
     def read_wanted(self):
         if self.task is None:              # it has ended while it was loading
             return
-        wanted = self.view.unread
-        copied = [key for key in self.view.wanted_copies or () if key not in self.view.copies]
+        wanted = self.view.reads.unread
+        copied = [key for key in self.view.reads.wanted_copies or () if key not in self.view.reads.copies]
         if not (wanted or copied) and self.runs <= len(keys_ahead) and (
-                self.view.wanted or self.view.waits_for_disk):
+                self.view.reads.wanted or self.view.reads.waits_for_disk):
             self.step()                    # `look_ahead` has found at hand what the last run has missed
             return
         if not (wanted or copied):
@@ -495,9 +500,9 @@ cdef class Execution(Proposer):
             self.end(TOO_MANY_RUNS)
             return
         if self.runs and self.task.runs_script:
-            self.view.want_used()
-            wanted = self.view.unread
-        if not self.lock_more((*self.view.states, *wanted)):
+            self.view.source.want_used()
+            wanted = self.view.reads.unread
+        if not self.lock_more((*self.view.reads.states, *wanted)):
             return
         level = self.read_level
         if self.reads_only_stamps():
@@ -521,32 +526,33 @@ cdef class Execution(Proposer):
 
     def has_shared_read(self, bytes key):
         """Return whether a shared read lets the present run take a stored key from this node's replica."""
-        return self.shares_reads and self.locks.shared_reads.covers(self, key, self.view.run_ms)
+        return self.shares_reads and self.locks.shared_reads.covers(self, key, self.view.source.run_ms)
 
     def widen_first_read(self):
         """Ask for the keys of a batch before its first run. Otherwise a long script would run in vain, and
         the read of a receipt would take a round trip of its own."""
         if asks_others(self) and not self.task.defers_reads():
-            self.view.look_ahead(self.further_keys()[:None if self.task.runs_script else keys_ahead[0]])
+            count = None if self.task.runs_script else keys_ahead[0]
+            self.view.source.look_ahead(self.further_keys()[:count])
 
     def further_keys(self):
         """Return more keys that the task may ask for. Without a lease, a log also reads those that are only
         overwritten, for their stamps."""
         if self.leader is not None and asks_others(self) and not (
                 self.plan.need(self.read_level, False).leased
-                and self.coordinator.leases.covers_clocks(self.plan, self.view.run_ms)):
+                and self.coordinator.leases.covers_clocks(self.plan, self.view.source.run_ms)):
             return self.task.named_keys()
         return self.task.further_reads()
 
     def look_ahead(self):
         """After the first run, ask for the other keys of the task along with those that it lacks."""
         if self.runs <= len(keys_ahead) and not self.reads_only_stamps():
-            self.view.look_ahead(self.further_keys()[:keys_ahead[self.runs - 1]])
+            self.view.source.look_ahead(self.further_keys()[:keys_ahead[self.runs - 1]])
 
     def reads_only_stamps(self):
         """Return whether what it lacks is not shown to the task, and so may not need its read level."""
         return (self.leader is not None and self.read_level != self.leader.level
-                and self.view.lacks_only_stamps())
+                and self.view.reads.lacks_only_stamps())
 
     def load(self):
         """Wait for the items of a large collection (large.pyx), and then run again."""
@@ -561,7 +567,7 @@ cdef class Execution(Proposer):
             raise
         else:
             if is_ready and not self.drop_if_unwanted():
-                self.view.catch_up()
+                self.view.source.catch_up()
                 self.step()
 
     def note_wait(self, int awaited, int member=THIS_NODE):
@@ -590,7 +596,7 @@ cdef class Execution(Proposer):
 
     def forget_read(self):
         if self.task is not None and self.task.runs_script:
-            self.view.want_used()
+            self.view.source.want_used()
         self.view.forget_read()
         self.reader = None
 
@@ -638,7 +644,7 @@ cdef class Execution(Proposer):
             if error is not None:
                 task.ended(self, None, as_failure(error))
             else:
-                task.ended(self, settled(reply) if self.view.late else reply, None)
+                task.ended(self, settled(reply) if self.view.overlay.late else reply, None)
         finally:
             swap_ending(outer)
             self.unlock()
@@ -656,7 +662,7 @@ cdef class WindowWaiter(Proposer):
 
     cdef int decided(self, Leader leader, Outcome result, object error) except -1:
         if self.execution.task is not None:
-            self.execution.view.catch_up()
+            self.execution.view.source.catch_up()
             self.execution.read_ended(None, False)
         return 0
 

@@ -9,7 +9,6 @@ from functools import partial
 from cluster.atomic import view as views
 from cluster.atomic.execution cimport Execution
 from cluster.atomic.large cimport LargeCollections
-from cluster.atomic.writer_name cimport collection_actor
 from cluster.bus.roster cimport is_logged_level
 from cluster.collections.collection cimport Collection
 from cluster.collections.expiring_hash cimport ExpiringHash, expiring_hash
@@ -114,15 +113,15 @@ cdef class KeyspaceView(Database):
     cdef int find(self, const char* key, Py_ssize_t key_bytes, Unwrapped* string) except -1:
         cdef int answer = Database.find(self, key, key_bytes, string)
         if answer != PENDING:
-            self.view.valued[self.last_stored] = True
+            self.view.overlay.valued[self.last_stored] = True
         return answer
 
     cdef int mark_seen(self, const char* key, Py_ssize_t key_bytes) except -1:
-        self.view.valued[self.stored_of(key, key_bytes)] = True
+        self.view.overlay.valued[self.stored_of(key, key_bytes)] = True
         return 0
 
     cdef int mark_inspected(self, const char* key, Py_ssize_t key_bytes) except -1:
-        return 0 if self.view.leader is None else self.mark_seen(key, key_bytes)       # see View.inspect
+        return 0 if self.view.leader is None else self.mark_seen(key, key_bytes)     # see LoggedView.inspect
 
     cdef int check_pair(self, Py_ssize_t key_bytes, Py_ssize_t value_bytes) except -1:
         return limits.check_pair(key_bytes, value_bytes, self.view.pair_bytes_max)
@@ -178,10 +177,10 @@ cdef class KeyspaceView(Database):
         cdef bytes stored = self.stored(key)
         cdef State state = self.view.state(stored)
         if live(state, self.view.clock.now_ms) is None:
-            self.view.valued[stored] = True
+            self.view.overlay.valued[stored] = True
             return None
         if state.head is None:
-            self.view.valued[stored] = True
+            self.view.overlay.valued[stored] = True
             return record_of(state, None)
         cdef Seen record = record_of(state, partial(self._items, stored, state.head))
         record.stored = stored
@@ -232,10 +231,10 @@ cdef class KeyspaceView(Database):
             return
         for key in keys:
             stored = self.stored(key)
-            is_unmarked = self.database < WHOLE and stored not in self.view.valued
+            is_unmarked = self.database < WHOLE and stored not in self.view.overlay.valued
             missing |= self.view.find(stored, &row) == PENDING
             if is_unmarked:
-                self.view.valued.pop(stored, None)
+                self.view.overlay.valued.pop(stored, None)
         if missing:
             raise NeedsDisk
 
@@ -265,7 +264,7 @@ cdef class KeyspaceView(Database):
             view.large.delete(stored, state.head)
             return 0
         return view.write_head(stored, state, delete(
-            state.head, view.clock.now_ms, view.stamp_above(state), collection_actor(view)))
+            state.head, view.clock.now_ms, view.stamp_above(state), view.collection_actor))
 
     def annotate(self, key, record, deadline_ms):
         view, stored = self.view, self.stored(key)
@@ -281,7 +280,7 @@ cdef class KeyspaceView(Database):
             state = view.state(stored)
             head = under(state.head, dead_at(state.head, view.clock.now_ms))       # the expired stay dead
             view.write_head(stored, state, expire(
-                head, deadline_ms, view.stamp_above(state), collection_actor(view)))
+                head, deadline_ms, view.stamp_above(state), view.collection_actor))
             if (summary := summary_of(head)) is not None and view.state(stored).head.spread:
                 self.put_summary(key, summary)             # it was too large, and spreading drops that
 
@@ -304,8 +303,8 @@ cdef class KeyspaceView(Database):
         if state.head is not None and live(state, view.clock.now_ms) is not None:
             if state.head.spread:          # the head gets a new witness
                 view.large.draft(stored, state.head)
-            view.written[stored] = state_of_head(
-                with_summary(state.head, summary, view.stamp_above(state), collection_actor(view)))
+            view.overlay.written[stored] = state_of_head(
+                with_summary(state.head, summary, view.stamp_above(state), view.collection_actor))
 
     def summary_if_ended(self, key):
         head = self.view.state(self.stored(key)).head
@@ -402,7 +401,7 @@ cdef class KeyspaceView(Database):
                 large_of(view).write(stored, value, value.changed, added)
             else:
                 view.write_head(stored, state, change(state.head, tag, value.changed, view.clock.now_ms,
-                                                      view.stamp_above(state), collection_actor(view), added))
+                                                      view.stamp_above(state), view.collection_actor, added))
         elif is_shared:
             self.loaded[stored] = head, value
         value.changed, value.added = {}, None
@@ -425,9 +424,9 @@ cdef class KeyspaceView(Database):
             view.large.delete(stored, state.head)
             state = view.state(stored)
         hlc = view.stamp_above(state)
-        head = change(None, tag, items, view.clock.now_ms, hlc, collection_actor(view))
+        head = change(None, tag, items, view.clock.now_ms, hlc, view.collection_actor)
         if deadline_ms:
-            head = expire(head, deadline_ms, hlc, collection_actor(view))
+            head = expire(head, deadline_ms, hlc, view.collection_actor)
             self.given_deadline_ms = deadline_ms
         if state.head is not None and state.head.spread:       # replicas keep a large one large, and in place
             view.large.spread(stored, over_text(join(state.head, head), hlc - 1))
@@ -490,7 +489,7 @@ cdef class KeyspaceView(Database):
         if self.view.leader is not None:   # an entry of a log is never stamped again
             return context_of(state)
         late = LateContext(stored, state)
-        self.view.late = [*(self.view.late or ()), late]
+        self.view.overlay.late = [*(self.view.overlay.late or ()), late]
         return late
 
     cdef int check_level(self, const char* key, Py_ssize_t key_bytes, int level, bint writing) except -1:
@@ -500,7 +499,7 @@ cdef class KeyspaceView(Database):
         if level == chosen:
             return 0
         plan = view.coordinator.roster.plan_of(self.stored_of(key, key_bytes))
-        if not implies(chosen if writing else view.level, level, plan, writing) or (
+        if not implies(chosen if writing else view.source.level, level, plan, writing) or (
                 level == SERIAL and view.leader is None):
             raise BadLevel(f"level {text_of(level)} is not possible inside this script: it has the "
                            f"{'write' if writing else 'read'} level {text_of(chosen)} of its connection "
@@ -509,18 +508,18 @@ cdef class KeyspaceView(Database):
 
     def copies(self, key):
         """[Copy, ...]: what each replica has, apart from what this command has written."""
-        return self.view.copies_of(self.stored(key))
+        return self.view.reads.copies_of(self.stored(key))
 
     # -- what is this node's own --------------------------------------------------------------
 
     def page(self, cursor, count=10):
         """Only transactions and scripts come by here, and these do not stop half-way. Keys that they have
         created stand on the last page."""
-        if self.view.has_flushed(self.stored(b"")):
+        if self.view.overlay.has_flushed(self.stored(b"")):
             return 0, self._keys_since_flush()
         self._check_complete()
         cursor, names = self.local.shared.on_the_spot(self.local.page, cursor, count)
-        if self.view.written or (self.view.leader is not None and self.view.leader.staged):
+        if self.view.overlay.written or (self.view.leader is not None and self.view.leader.staged):
             names = [name for name in names if lives_on(self.view, self.stored(name))]
             if cursor == 0:
                 names += [name for name, lives in self._own_keys().items()
@@ -528,7 +527,7 @@ cdef class KeyspaceView(Database):
         return cursor, names
 
     def size(self, at_ms=0, asker=None):
-        if self.view.has_flushed(self.stored(b"")):
+        if self.view.overlay.has_flushed(self.stored(b"")):
             return len(self._keys_since_flush())
         self._check_complete()
         return self.local.shared.on_the_spot(self.local.size, at_ms) + sum(
@@ -543,8 +542,8 @@ cdef class KeyspaceView(Database):
     def _check_complete(self):
         """Raise NeedsDisk until the leader of a whole database is known to have all its keys."""
         cdef View view = self.view
-        if view.execution is not None and view.level != 1 and (
-                view.leader is None or view.level != view.leader.level):
+        if view.execution is not None and view.source.level != 1 and (
+                view.leader is None or view.source.level != view.leader.level):
             view.state(self.stored(b""))   # a listing reads no key, so this one has to meet its level
         if view.leader is None or self.database < WHOLE:
             return
@@ -559,13 +558,13 @@ cdef class KeyspaceView(Database):
     def _own_keys(self):
         """{key: whether it is there now}, of those that this command has written or that are staged."""
         cdef View view = self.view
-        keys = [*(() if view.leader is None else view.leader.staged), *view.written]
+        keys = [*(() if view.leader is None else view.leader.staged), *view.overlay.written]
         return {named_in(key): lives_on(view, key) for key in keys if key[3] == self.database}
 
     def _keys_since_flush(self):
         cdef View view = self.view
-        return [named_in(key) for key in list(view.written)
-                if key[3] == self.database and live(view.written_state(key), view.clock.now_ms) is not None]
+        return [named_in(key) for key in list(view.overlay.written) if key[3] == self.database
+                and live(view.overlay.written_state(key), view.clock.now_ms) is not None]
 
     def _was_there(self, name):
         return self.local.shared.on_the_spot(self.local.exists, name)
@@ -573,9 +572,9 @@ cdef class KeyspaceView(Database):
 
 cdef bint lives_on(View view, bytes stored) except -1:
     """Return False if the run, or what its leader has staged, has ended a stored key."""
-    cdef State state = view.written_state(stored)
+    cdef State state = view.overlay.written_state(stored)
     if state is None and view.leader is not None and stored in view.leader.staged:
-        state = merge(view.staged_state(stored), view.coordinator.replica.known(stored) or State())
+        state = merge(view.source.staged_state(stored), view.coordinator.replica.known(stored) or State())
     return state is None or live(state, view.clock.now_ms) is not None
 
 
@@ -588,7 +587,7 @@ cdef bytes write_packed(View view, bytes stored, uint8_t tag, const Row* before,
         before = &found
     if answer == PENDING or not view.clock.agreed or (before != NULL and before.hlc > view.clock.last):
         return None
-    cdef Edit edit = Edit(view.clock.now_ms, view.clock.tick(), collection_actor(view),
+    cdef Edit edit = Edit(view.clock.now_ms, view.clock.tick(), view.collection_actor,
                           views.PACKED_ITEMS_MAX, views.PACKED_BYTES_MAX)
     cdef bytes head = edited_head(before, tag, changes, added, &edit, &row)
     if head is None:
@@ -617,7 +616,7 @@ cdef bint is_beside_leader(View view, bytes stored) except -1:
 
 cdef bint is_known_large(View view, bytes stored) except -1:
     """Return whether the command has read the State of a large collection, which then need not be encoded."""
-    cdef State state = view.states.get(stored)
+    cdef State state = view.reads.states.get(stored)
     return state is not None and state.head is not None and state.head.spread
 
 
@@ -629,7 +628,7 @@ cdef bint is_retimed(View view, bytes stored, uint64_t deadline_ms) except -1:
         return False
     if row.tombstone or has_passed(row.expiry, view.clock.now_ms):
         return False
-    cdef bint is_own = type(view.written.get(stored)) is Version and not row.annotation
+    cdef bint is_own = type(view.overlay.written.get(stored)) is Version and not row.annotation
     if row.actor & 1 and not is_own:
         return False
     cdef Version version = version_from(stored, &row)
@@ -641,7 +640,7 @@ cdef bint is_retimed(View view, bytes stored, uint64_t deadline_ms) except -1:
         version.expiry.word, version.annotation = deadline_ms, 0 if is_own else view.stamp()
         if version.annotation < row.annotation:
             return False
-    view.valued[stored] = True
+    view.overlay.valued[stored] = True
     view.write_record(version)
     return True
 

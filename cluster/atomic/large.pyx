@@ -16,7 +16,6 @@ with what is left when one command has removed most of very many items.
 from functools import partial
 
 from cluster.atomic.opening cimport name_of
-from cluster.atomic.writer_name cimport collection_actor
 from cluster.bus.waits cimport FOR_DISK_READ
 from cluster.collections.fields cimport FEW
 from cluster.commits.leader cimport VERSION_BYTES
@@ -141,13 +140,13 @@ cdef class LargeCollections:
         cdef Draft draft
         cdef State state
         for stored, draft in list(self.drafts.items()):
-            state = self.view.written_state(stored)
+            state = self.view.overlay.written_state(stored)
             if state is None or state.head is None or not state.head.spread:
                 continue
             if len(draft.changes) > REMOVED_ITEMS_MAX and not draft.is_new and (
                     removed_bytes(draft) > REMOVED_BYTES_MAX):
                 draft = self.without_removed(stored, draft, state.head)
-            self.write_out(stored, draft, (<State>self.view.written[stored]).head)
+            self.write_out(stored, draft, (<State>self.view.overlay.written[stored]).head)
 
     def versions(self):
         """Return the Versions of items that `finish` has made."""
@@ -171,7 +170,7 @@ cdef class LargeCollections:
         cdef State state
         for stored, draft in list(self.drafts.items()) if is_proposed else ():
             if draft.versions is not None:
-                state = self.view.written[stored]
+                state = self.view.overlay.written[stored]
                 if draft.is_new:
                     draft.copy.index.watcher, draft.copy.unborn_hlc = draft.copy, state.head.hlc
                 draft.copy.checksum = draft.checksum
@@ -238,7 +237,7 @@ cdef class LargeCollections:
         return draft
 
     cdef int use(self, ItemIndex index) except -1:
-        index.allow_waiting(self.waits < WAITS_MAX and not self.view.is_synchronous())
+        index.allow_waiting(self.waits < WAITS_MAX and not self.view.source.is_synchronous())
         self.read.append(index)
         return 0
 
@@ -269,7 +268,7 @@ cdef class LargeCollections:
             return
         cdef Head before = state.head
         cdef uint64_t now_ms = self.view.clock.now_ms, hlc = self.view.clock.stamp()
-        cdef uint64_t actor = collection_actor(self.view)
+        cdef uint64_t actor = self.view.collection_actor
         cdef Head head = begun(before, (<bytes>value.tag)[0], now_ms, hlc, actor)
         if head is before:
             draft = self.draft(stored, head)
@@ -291,7 +290,7 @@ cdef class LargeCollections:
             head = delete(head, now_ms, hlc, actor)
             self.begin_new(stored, head)
         self.write_head(stored, head)
-        draft.state = self.view.written[stored]
+        draft.state = self.view.overlay.written[stored]
 
     def note_dot_shown(self, bytes stored):
         """Give the next write of a collection a new dot, although the run has written it already."""
@@ -302,7 +301,7 @@ cdef class LargeCollections:
     def write_rest(self, bytes stored, Draft draft, dict changes):
         """A command has removed most items. Cover all, and write those anew that are left."""
         cdef Head head = self.view.state(stored).head
-        cdef uint64_t hlc = self.view.clock.stamp(), actor = collection_actor(self.view)
+        cdef uint64_t hlc = self.view.clock.stamp(), actor = self.view.collection_actor
         draft.note(changes, ())            # so that they are taken back if the rest is not in memory
         draft.copy.value.changed = {}
         draft.copy.keep()
@@ -342,18 +341,19 @@ cdef class LargeCollections:
         self.claiming = self.claiming or Claiming(view, self.opening)
         if not self.claiming.is_secured(source, draft.copy, target, hlc):
             return False
-        origin = Origin(draft.copy.index.stored, hlc, collection_actor(view) | 1,
+        origin = Origin(draft.copy.index.stored, hlc, view.collection_actor | 1,
                         item_cover(original, cover_at(original, view.clock.now_ms)))
         self.replace(target, original.tag, hlc, hlc, original.generation, origin, deadline_ms)
         self.drafts[target], draft.state = self.drafts.pop(source), None
-        self.delete(source, relocated(with_items(original, hlc, collection_actor(view)), hlc))
+        self.delete(source, relocated(with_items(original, hlc, view.collection_actor), hlc))
         return True
 
     def copy_in_steps(self, bytes source, Head original, bytes target, uint64_t deadline_ms):
         """Make `target` a copy of a long collection, as copying.pyx says. Return False, and do nothing,
         if it is short, if this run has changed either key, or if they are not both locked."""
         cdef View view = self.view
-        if not view.locked or source not in view.locked or source in view.written or target in view.written:
+        cdef dict written = view.overlay.written
+        if not view.locked or source not in view.locked or source in written or target in written:
             return False
         if target not in view.locked and not view.execution.lock_at_once(target):
             return False
@@ -370,7 +370,7 @@ cdef class LargeCollections:
     def replace(self, bytes stored, tag, uint64_t hlc, uint64_t first_hlc, generation, origin, deadline_ms):
         """Write the head of a collection whose items are stored already. It covers all before `first_hlc`."""
         cdef Head before = self.view.state(stored).head
-        cdef uint64_t actor = collection_actor(self.view)
+        cdef uint64_t actor = self.view.collection_actor
         cdef Head head = with_items(create_alone(bytes([tag]), hlc, actor), hlc, actor)
         head.cover = {EVERYBODY: first_hlc - 1}
         head = relocated(head, generation, origin)
@@ -394,7 +394,7 @@ cdef class LargeCollections:
             [subkey for subkey, value in draft.changes.items() if value is None]))
         if not copying.left_out <= draft.changes.keys():
             raise StoreError(write_limit.TOO_LARGE)
-        cdef uint64_t actor = collection_actor(self.view)
+        cdef uint64_t actor = self.view.collection_actor
         # This run may have covered the time of the copy. With an origin the items count as written last.
         origin = Origin(stored, head.adds[actor >> 32], actor | 1, {})
         self.write_head(stored, relocated(head, copying.generation, origin))
@@ -408,7 +408,7 @@ cdef class LargeCollections:
 
     def delete(self, bytes stored, Head head):
         """Delete all that the head knows of."""
-        cdef uint64_t hlc = self.view.clock.stamp(), actor = collection_actor(self.view)
+        cdef uint64_t hlc = self.view.clock.stamp(), actor = self.view.collection_actor
         head = delete(without_items(with_items(head, hlc, actor)), self.view.clock.now_ms, hlc, actor)
         self.begin_new(stored, head)
         self.write_head(stored, head)
@@ -417,7 +417,7 @@ cdef class LargeCollections:
         """Give it another deadline, 0 for none. What has expired already stays dead."""
         cdef Draft draft = self.drafts.get(stored)
         cdef WorkingCopy copy = None if draft is not None else self.opening.current_copy(stored)
-        cdef uint64_t hlc = self.view.clock.stamp(), actor = collection_actor(self.view)
+        cdef uint64_t hlc = self.view.clock.stamp(), actor = self.view.collection_actor
         if copy is not None:               # so that it goes on under the new head
             self.add_draft(stored, copy)
         elif draft is not None and draft.changes:      # they are written with the head's last dot
@@ -426,7 +426,7 @@ cdef class LargeCollections:
         self.write_head(stored, expire(head, deadline_ms, hlc, actor))
 
     cdef int write_head(self, bytes stored, Head head) except -1:
-        self.view.written[stored] = state_of_head(head)
+        self.view.overlay.written[stored] = state_of_head(head)
         return 0
 
     cdef uint64_t line_of(self, bytes stored) except? 0:
@@ -447,7 +447,7 @@ cdef class LargeCollections:
         cdef WorkingCopy former = <WorkingCopy>copy.index.watcher if draft.is_new else copy
         cdef ItemWrites writes = ItemWrites(
             copy.index, {} if former is None else former.pending, item_cover(head, head.cover),
-            head.adds.get(collection_actor(self.view) >> 32, 0), collection_actor(self.view))
+            head.adds.get(self.view.collection_actor >> 32, 0), self.view.collection_actor)
         copy.index.allow_waiting(False)
         for subkey, value in draft.changes.items():
             writes.write(subkey, value, draft.added is not None and subkey in draft.added,

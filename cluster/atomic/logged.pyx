@@ -120,11 +120,11 @@ cdef class LoggedExecution(Execution):
         """A command that only reads needs no more replicas for that than its log does, and is answered
         without it where the entry would be refused or taken for a pop."""
         cdef Levels levels = self.levels
-        if not self.view.written:
+        if not self.view.overlay.written:
             if self.task.is_noted or self.leader.log.slots.store.is_full or (
                     self.leader.log.slots.has_full_peers
                     and not self.coordinator.logs.full_disks.most_have_room(self.plan, self.leader.level)):
-                self.view.seen_writes = None
+                self.view.overlay.seen_writes = None
                 return 0
             self.levels = ReadingLevels(levels.read, self.leader.level, levels.read_timeout_ms,
                                         levels.write_timeout_ms, levels.flags)
@@ -260,7 +260,7 @@ cdef class LoggedExecution(Execution):
         cdef Entry entry
         try:
             if changes is None:
-                self.leader.confirm(self, self.view.read_staged is not None)
+                self.leader.confirm(self, self.view.reads.read_staged is not None)
             else:
                 entry = self.leader.new_entry(changes)
                 entry.is_pop = self.task.is_noted
@@ -318,10 +318,10 @@ cdef class LoggedExecution(Execution):
             self.begin()
         else:
             if changes is not None and result == COMMITTED:
-                if self.view.seen_writes is not None:
+                if self.view.overlay.seen_writes is not None:
                     note_logged(self.view)
-                if self.view.overruled:
-                    self.coordinator.note_overruled(self.view.overruled)
+                if self.view.overlay.overruled:
+                    self.coordinator.note_overruled(self.view.overlay.overruled)
             self.end(error if changes is not None else self.failure)
         return 0
 
@@ -386,7 +386,7 @@ cdef int begin_work(Execution execution) except -1:
     cdef int slot = slot_of(execution.key), flags = 0
     cdef uint64_t keys = 0
     if unit_of(execution.key) < SLOTS:
-        keys = 0 if execution.view.leaves_filter else keys_in_use(execution)
+        keys = 0 if execution.view.reads.leaves_filter else keys_in_use(execution)
         flags = CONFINED * is_confined(execution, slot) | FILTERED * (keys != 0)
     execution.coordinator.roster.work.begin(slot, flags, keys)
     return 0

@@ -67,7 +67,7 @@ cdef int look_at(View view, bytes key, Sight* sight) except -1:
     cdef Unwrapped shown
     cdef bint is_found = find(view, key, &row)
     memset(sight, 0, sizeof(Sight))
-    view.valued[key] = True
+    view.overlay.valued[key] = True
     if not is_found:
         return 0
     sight.value_bytes = row.value_bytes
@@ -100,7 +100,7 @@ cdef int put_mark(KeyspaceView keyspace, bytes key, const Sight* sight, uint64_t
     cdef View view = keyspace.view
     if sight.lane:
         view.coordinator.env.halt("a key is marked that another transaction holds")
-    view.valued[key] = True
+    view.overlay.valued[key] = True
     if sight.is_live and sight.is_collection:
         return retime_collection(keyspace, key, mark_of(lane))
     if sight.is_live or has_older_value(view, key):
@@ -175,7 +175,7 @@ cdef int log_replacement(View view, bytes key) except -1:
     """Put the write that has replaced a mark into the log. It may lie at this node alone, and the next leader
     must not find the mark again."""
     if unlogged_dot(view, key) is not None:
-        view.written[key] = view.state(key)
+        view.overlay.written[key] = view.state(key)
     return 0
 
 
@@ -191,8 +191,8 @@ cdef bint log_replacements_ahead(View view, list keys, uint64_t lane) except -1:
         if (dot := unlogged_dot(view, key)) is None:
             continue
         if size >= REPLACEMENT_BYTES_MAX:
-            view.written.update({one: view.state(one) for one in dots})
-            view.seen_writes = dots
+            view.overlay.written.update({one: view.state(one) for one in dots})
+            view.overlay.seen_writes = dots
             return True
         dots[key] = dot
         size += row.value_bytes
@@ -253,7 +253,7 @@ cdef int retime_string(View view, bytes key, uint64_t lane, Expiry expiry) excep
     new.is_kept = old.is_kept
     retimed.seen, retimed.siblings = state.seen, tuple(siblings)
     view.count_written(len(key) + len(old.value))
-    view.written[key] = retimed
+    view.overlay.written[key] = retimed
     return 0
 
 
@@ -264,7 +264,7 @@ cdef int note_aliases(View view, dict versions) except -1:
     need_all(view, [alias_key(key) for key in versions])
     for key, (first, last) in versions.items():
         hidden = alias_key(key)
-        view.written[hidden] = Version(
+        view.overlay.written[hidden] = Version(
             hidden, view.stamp_blind(hidden), view.actor, view.clock.now_ms + RECEIPT_MS,
             value=ALIAS.pack(*first_name_of(view, key, first), *last))
     return 0

@@ -58,7 +58,7 @@ cdef class Opening:
 
     cdef State read_state(self, bytes stored):
         """Return the State that was read of a key. Raises NeedsDisk in a run that goes on with a guess."""
-        cdef State state = self.view.states.get(stored)
+        cdef State state = self.view.reads.states.get(stored)
         if state is None:
             raise NeedsDisk
         return state
@@ -78,7 +78,7 @@ cdef class Opening:
 
     cdef WorkingCopy current_copy(self, bytes stored):
         """Return the working copy for the head that was read, or None."""
-        cdef State state = self.view.states.get(stored)
+        cdef State state = self.view.reads.states.get(stored)
         if state is None or state.head is None or self.view.coordinator is None or not self.view.locked:
             return None
         cdef IndexedReplica replica = self.replica()
@@ -104,7 +104,7 @@ cdef class Opening:
         self.count_try(stored)
         work = self.make_copy(stored)
         delays = list(islice(work, 1))
-        if not delays and self.view.states.get(stored) == state:
+        if not delays and self.view.reads.states.get(stored) == state:
             copy = self.current_copy(stored)
         if copy is None:
             self.work = chain(delays, work)
@@ -122,7 +122,7 @@ cdef class Opening:
         cdef ItemIndex index
         cdef WorkingCopy copy
         cdef Head head
-        if (yield from self.wait_while_staged(stored)) or stored in (view.read_staged or ()):
+        if (yield from self.wait_while_staged(stored)) or stored in (view.reads.read_staged or ()):
             view.forget(stored)            # what was staged may have failed, and must not be stored
             return
         cdef Plan plan = view.coordinator.roster.plan_of(stored)
@@ -140,9 +140,9 @@ cdef class Opening:
                 return
             index = yield from self.counted_index(stored, head)
             is_matched = has_witness(head) and index.checksum == head.checksum
-        copy = WorkingCopy(index, head, index.cover, name_of(view.states[stored], view.clock.now_ms))
+        copy = WorkingCopy(index, head, index.cover, name_of(view.reads.states[stored], view.clock.now_ms))
         copy.asked, is_met = self.asked.get(stored, (0, False))
-        copy.since, copy.is_vouched = plan.since, is_matched or (is_met and view.whole)
+        copy.since, copy.is_vouched = plan.since, is_matched or (is_met and view.source.whole)
         copy.is_merged = not is_matched or head.witness & 1
         if copy.is_merged and head.tag == c"x" and self.tries[stored] <= STEPPED_TRIES:
             index.allow_waiting(False)
@@ -160,7 +160,7 @@ cdef class Opening:
     def take_in(self, bytes stored, Plan plan):
         """Store the head that was read, go by what this replica has then, and return that head."""
         cdef IndexedReplica replica = self.replica()
-        cdef State state = self.view.states[stored], own = replica.own_state(stored)
+        cdef State state = self.view.reads.states[stored], own = replica.own_state(stored)
         if self.has_lost_items(stored, state.head):
             raise DamagedStore(LOST_ITEMS)
         if merge(own, state) != own or (own.head is not None and items_in(own.head)):
@@ -171,7 +171,7 @@ cdef class Opening:
             state = merge(state, own)
         if state.head is not None and state.head.spread and items_in(state.head):
             state = state_of_head(without_items(state.head))
-        self.view.states[stored] = state
+        self.view.reads.states[stored] = state
         return state.head
 
     def counted_index(self, bytes stored, Head head):
@@ -225,13 +225,13 @@ cdef class Opening:
                 break
             answered = yield from self.wait_for(plan, prefix, mine, is_matched, replica.fetch_items(
                 plan, wanted & ~(1 << plan.mine), since_hlc or 0, prefix[:-KIND_BYTES], prefix + b"\xff"))
-        self.asked[stored] = answered, bool(wanted) and plan.need(self.view.level, False).met(answered)
+        self.asked[stored] = answered, bool(wanted) and plan.need(self.view.source.level, False).met(answered)
 
     def wait_for(self, Plan plan, bytes prefix, uint32_t mine, is_enough, fetch):
         """Wait for a Fetch, and return the replicas that have given all. Raises StoreError if they are too
         few for the level. Where fallbacks count, the replicas that live have all that was acknowledged."""
         cdef View view = self.view
-        cdef Need need = plan.need(view.level, False)
+        cdef Need need = plan.need(view.source.level, False)
         fetch.timeout_ms = view.execution.task.levels.read_timeout_ms
         fetch.suffices = lambda answered: need.met(answered | mine)
         try:
@@ -250,7 +250,7 @@ cdef class Opening:
         answered = fetch.answered | mine
         if not (need.met(answered) or is_enough() or (
                 answered and view.leader is None and view.coordinator.roster.is_sloppy(
-                    plan, owner_of(prefix[DATABASE_AT]), view.level,
+                    plan, owner_of(prefix[DATABASE_AT]), view.source.level,
                     view.execution.task.levels.flags & SLOPPY))):
             if self.has_moved(plan, fetch):
                 raise StoreError(MOVED_ON)
@@ -267,9 +267,9 @@ cdef class Opening:
         cdef uint32_t wanted = self.view.coordinator.roster.living(plan) & readable(plan)
         if plan.mine >= 0 and not self.replica().refilling[plan.partition] and (
                 not self.replica().refilling[SLOTS]) and (
-                plan.need(self.view.level, False).met(1 << plan.mine)):
+                plan.need(self.view.source.level, False).met(1 << plan.mine)):
             return 0
-        return wanted & plan.near if self.view.level in LOCAL else wanted
+        return wanted & plan.near if self.view.source.level in LOCAL else wanted
 
     def find_missed_entries(self, WorkingCopy copy):
         """Let a stream's groups look for entries behind them, in steps, unless the stream changes."""
@@ -311,7 +311,7 @@ cdef class Opening:
     def fetch_all(self, bytes stored, State state):
         """The items are good if they have the head's checksum, or if the head is the same afterwards. A
         staged head is ahead of the stored items, so the key is read again when that entry may have ended."""
-        if stored in (self.view.read_staged or ()):
+        if stored in (self.view.reads.read_staged or ()):
             yield from islice(self.wait_while_staged(stored), STAGED_LOOKS_MAX)
             self.view.forget(stored)
             return

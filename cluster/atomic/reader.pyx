@@ -2,7 +2,6 @@
 
 from functools import partial
 
-from cluster.atomic.view import state_of_nothing
 from cluster.bus.waits cimport FOR_DISK_READ, begin_wait
 from cluster.bus.wire cimport INTENT, SOLE
 from cluster.errors import StoreError
@@ -14,7 +13,7 @@ from cluster.versions.state cimport State, from_record, merge
 
 
 cdef class KeyReader:
-    """Fills the View of one command. `keys` are the stored keys that the command has locked."""
+    """Fills the ReadSet of one command. `keys` are the stored keys that the command has locked."""
 
     def __init__(self, Coordinator coordinator, View view, dict keys, int level, uint32_t timeout_ms,
                  Deadline deadline, uint8_t flags):
@@ -43,8 +42,8 @@ cdef class KeyReader:
         if self.view.execution is None:    # the command has ended
             self.then = None
             return
-        self.view.run_ms = self.coordinator.env.steady_ms()
-        if self.view.look(key) is not None:
+        self.view.source.run_ms = self.coordinator.env.steady_ms()
+        if self.view.source.look(key) is not None:
             self.one_read()
         elif self.lacks_only_disk(key):
             self.read_from_disk(key)
@@ -56,11 +55,9 @@ cdef class KeyReader:
         asked all the same, since they answer about as soon as the disk, and may have to stand in for it."""
         if not self.coordinator.roster.farthest_ms or key not in self.keys:
             return False
-        self.view.run_ms = self.coordinator.env.steady_ms()
-        if self.view.leader is None:
-            return self.view.execution.has_shared_read(key)
+        self.view.source.run_ms = self.coordinator.env.steady_ms()
         try:
-            return self.view.is_leased(key)
+            return self.view.source.is_covered(key)
         except BadLevel:
             return False
 
@@ -81,7 +78,7 @@ cdef class KeyReader:
 
     def note_staged(self, key):
         """By the time of the answers, what is staged now may be neither staged nor in them."""
-        cdef State staged = self.view.staged_state(key)
+        cdef State staged = self.view.source.staged_state(key)
         if staged is not None:
             self.staged[key] = staged
 
@@ -122,7 +119,7 @@ cdef class KeyReader:
         if key in self.staged:
             state, request = merge(self.staged.pop(key), state), None
         self.coordinator.clock.follow(state.seen.hlc_max)
-        self.view.hold(key, state, request)
+        self.view.source.hold(key, state, request)
         self.one_read()
 
     def read_failed(self, text):
@@ -141,7 +138,7 @@ cdef class KeyReader:
     def awaits_blocks(self):
         """Return whether `end` is called again, because blocks of its keys have left the cache while other
         replicas were asked. Otherwise the event loop would read them, and hang with a bad disk."""
-        missing = self.view.count_unloaded()
+        missing = self.view.source.count_unloaded()
         if not missing or self.coordinator.env.store.is_stuck(next(iter(self.keys)), self.number, missing):
             return False
         try:
@@ -155,7 +152,7 @@ cdef class KeyReader:
         if self.error is None and self.awaits_blocks():
             return
         if self.error is None:
-            self.view.catch_up()
+            self.view.source.catch_up()
         then, self.then = self.then, None
         then(self.error, self.not_begun)
 
@@ -210,7 +207,7 @@ class DiskSink(Sink):
 
 
 class CopySink(Sink):
-    """One replica's answer for View.copies."""
+    """One replica's answer for ReadSet.copies."""
 
     def __init__(self, reader, key, position, copies):
         self.reader, self.key, self.deadline = reader, key, reader.deadline
@@ -222,13 +219,13 @@ class CopySink(Sink):
             Copy(member, state_in(request), "") if request.succeeded
             else Copy(member, None, request.text))
         if None not in self.copies:
-            self.reader.view.copies[self.key] = self.copies
+            self.reader.view.reads.copies[self.key] = self.copies
             self.reader.one_read()
 
 
 cdef State state_in(request):
     """The State that a read gave."""
     if not request.found:
-        return state_of_nothing()
+        return State()
     return from_record(request.hlc, request.actor, request.expiry_word, request.annotation,
                        request.tombstone, request.value)

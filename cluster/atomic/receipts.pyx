@@ -82,7 +82,7 @@ cdef int write(View view, bytes key, uint64_t number, bytes outcome) except -1:
     receipt.key, receipt.value = key, (<char*>text)[:NUMBER_BYTES] + outcome
     receipt.hlc, receipt.actor = view.stamp_blind(key), view.actor
     receipt.expiry.word = view.clock.now_ms + RECEIPT_MS
-    view.written[key] = receipt
+    view.overlay.written[key] = receipt
     return 0
 
 

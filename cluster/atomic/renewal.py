@@ -15,7 +15,7 @@ class Renewal(Sink):
     def __init__(self, execution, flags, then):
         view = execution.view
         self.coordinator, self.levels, self.then = execution.coordinator, execution.levels, then
-        self.states = dict(view.states)
+        self.states = dict(view.reads.states)
         self.flags, self.holds = flags, True
 
     def start(self):

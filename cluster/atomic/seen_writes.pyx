@@ -13,9 +13,10 @@ leaves out what would take more than half of the write limit, so that no command
 With several data centres, it goes on for longer than SEEN_MS (commits/seen_window.py).
 """
 
+from cluster.atomic.command_state cimport version_of
 from cluster.atomic.execution cimport Execution
+from cluster.atomic.logged_view cimport SEEN_MS
 from cluster.atomic.receipts cimport RECEIPT_MS, receipt_key
-from cluster.atomic.view cimport SEEN_MS
 from cluster.bus.roster cimport Roster
 from cluster.commits.leader cimport VERSION_BYTES, Entry
 from cluster.commits.logs cimport CommitLogs
@@ -30,40 +31,40 @@ from libc.stdint cimport UINT64_MAX, uint64_t
 
 from cluster.atomic import write_limit
 from cluster.atomic.receipts import REPLIED
-from cluster.atomic.view import version_of
 
 cdef bytes SEEN = bytes(8) + REPLIED
 
 
 cdef int log_seen_writes(View view) except -1:
-    """Add them to the writes of a run that has ended, and keep only these in `view.seen_writes`."""
+    """Add them to the writes of a run that has ended, and keep only these in its `seen_writes`."""
     cdef CommitLogs logs = <CommitLogs>view.coordinator.logs
-    cdef dict seen = view.seen_writes
+    cdef dict seen = view.overlay.seen_writes, written = view.overlay.written
     cdef Py_ssize_t room = write_limit.BYTES_MAX // 2, size
     cdef Version write
-    view.seen_writes = None
+    view.overlay.seen_writes = None
     for key, dot in seen.items():
         if dot in logs.seen_writes or dot in logs.older_seen_writes or (
                 not (<Execution>view.execution).is_in_scope(key)):
             continue
         receipt = receipt_of(view.coordinator.roster, key, dot[0], dot[1])
-        write = None if key in view.written else version_of(key, view.states.get(key) or view.look(key))
+        write = None if key in written else version_of(
+            key, view.reads.states.get(key) or view.source.look(key))
         size = len(receipt) + len(SEEN) + VERSION_BYTES + (0 if write is None else write.size + VERSION_BYTES)
         if size > room:
             continue
         room -= size
         if write is not None:
-            view.written[key] = write
-        view.written[receipt] = Version(receipt, view.stamp(), view.actor, view.clock.now_ms + RECEIPT_MS,
-                                        value=SEEN)
-        view.seen_writes = view.seen_writes or {}
-        view.seen_writes[key] = dot
+            written[key] = write
+        written[receipt] = Version(receipt, view.stamp(), view.actor, view.clock.now_ms + RECEIPT_MS,
+                                   value=SEEN)
+        view.overlay.seen_writes = view.overlay.seen_writes or {}
+        view.overlay.seen_writes[key] = dot
     return 0
 
 
 cdef int note_logged(View view) except -1:
     """The entries of a run are complete, so later commands need not log the same writes."""
-    (<CommitLogs>view.coordinator.logs).seen_writes.update(view.seen_writes.values())
+    (<CommitLogs>view.coordinator.logs).seen_writes.update(view.overlay.seen_writes.values())
     return 0
 
 
@@ -78,7 +79,7 @@ def rests_on_later_write(View view, bytes key, uint64_t above_hlc):
     an earlier plain write may count as written just before that. Raises NeedsDisk.
 
     The horizon may also be a write that a command has missed. That stays a sibling for as long as its client
-    may wait (View.replaced_in). Or it is that of a command which has looked at the key and may have missed
+    may wait (logged_view.pyx). Or it is that of a command which has looked at the key and may have missed
     the earlier write, as its missed range tells (storage/missed_writes.pyx)."""
     cdef State state = view.state(key)
     cdef Dot horizon = state.seen.horizon
@@ -110,8 +111,8 @@ def yield_to_same_node(View view, bytes key, uint64_t hlc, uint64_t actor):
     cdef Sibling later = winner(view.state(key))
     if later is None or later.actor != actor or later.hlc <= hlc or not rests_on_later_write(view, key, hlc):
         return False
-    view.seen_writes = view.seen_writes or {}
-    view.seen_writes[key] = later.hlc, later.actor
+    view.overlay.seen_writes = view.overlay.seen_writes or {}
+    view.overlay.seen_writes[key] = later.hlc, later.actor
     return True
 
 

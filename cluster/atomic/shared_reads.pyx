@@ -3,7 +3,7 @@
 A command holds its keys while it reads. If each read for itself, a key would serve one command in a round
 trip. But read repair leaves this node's replica with all that a quorum has shown, which includes every write
 that was acknowledged before the read was sent. A command that had arrived by then needs nothing more. It
-takes the key from this replica and from what is staged, as it would under the lease (View.is_leased). So no
+takes the key from this replica and from what is staged, as it would under the lease (sources.pyx). So no
 value is kept here, and it also sees the commands before it and the plain writes that have come meanwhile.
 
     Invariant: a command shares only a read that was sent after it arrived, and whose answers meet its level.

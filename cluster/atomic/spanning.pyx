@@ -9,6 +9,7 @@ divides it by partition. Where some logs commit and others certainly do not, the
 and `undone` names the latter.
 """
 
+from cluster.atomic.sources cimport LeaderSource
 from cluster.bus.roster cimport Roster
 from cluster.commits.leader cimport COMMITTED, DEPOSED, UNKNOWN, Entry, Leader, Outcome, propose
 from cluster.commits.log cimport group_of
@@ -41,7 +42,7 @@ cdef class SpanningExecution(LoggedExecution):
             for key in self.keys:
                 prefetch_log(logs, group_of(slot_of(key) >> logs.roster.slot_shift, self.leader.log.is_local),
                              depth)
-        self.entries = self.view.entries = {}
+        self.entries = (<LeaderSource>self.view.source).entries = {}
         for key in self.keys:
             plan = logs.roster.plan_of(key)
             if plan.partition in self.entries:
@@ -57,7 +58,7 @@ cdef class SpanningExecution(LoggedExecution):
         """A script may have selected a whole database. What is staged there can fail while its own entry
         commits, so it must run without the other logs."""
         cdef Entry entry
-        for key in self.view.read_staged or ():
+        for key in self.view.reads.read_staged or ():
             if unit_of(key) >= SLOTS and key[DATABASE_AT] != RECEIPTS:
                 return False
         for entry in self.entries.values():
@@ -87,7 +88,7 @@ cdef class SpanningExecution(LoggedExecution):
             entry = self.entries[partition]
             (read if entry.changes is None else written).append(entry)
         self.undecided = len(self.entries)
-        self.view.entries = self.entries = None        # they refer to this proposer
+        (<LeaderSource>self.view.source).entries = self.entries = None        # they refer to this proposer
         try:
             if written:
                 propose(written, self.levels.write, timeout_ms, self)
@@ -97,7 +98,7 @@ cdef class SpanningExecution(LoggedExecution):
         for entry in read:
             if entry.leader.accepts(entry.head.term, 0):
                 try:
-                    entry.leader.confirm(self, self.view.read_staged is not None)
+                    entry.leader.confirm(self, self.view.reads.read_staged is not None)
                 except StoreError:         # the entries of the other partitions stand
                     self.decided(entry.leader, DEPOSED, None)
             else:                          # an earlier entry of it has failed meanwhile
@@ -124,7 +125,7 @@ cdef class SpanningExecution(LoggedExecution):
             return self.end(NOT_TOGETHER)
         if not self.task.is_divisible():
             return self.end(PARTLY_DONE)
-        self.view.seen_writes = None
-        self.view.overruled = [(key, sibling) for key, sibling in self.view.overruled or ()
-                               if plan_for(key).partition not in self.undone]
+        self.view.overlay.seen_writes = None
+        self.view.overlay.overruled = [(key, sibling) for key, sibling in self.view.overlay.overruled or ()
+                                       if plan_for(key).partition not in self.undone]
         return LoggedExecution.decided(self, leader, COMMITTED, None)

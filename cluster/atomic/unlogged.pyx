@@ -69,19 +69,19 @@ cdef class UnloggedExecution(Execution):
             self.may_take_effect = True
             request = self.coordinator.write_changes(
                 changes, self.levels.write, self.levels.write_timeout_ms, WriteSink(self),
-                self.levels.flags | (SOLE if self.view.builds_on_value else 0))
+                self.levels.flags | (SOLE if self.view.overlay.builds_on_value else 0))
         except (StoreError, ValueError) as error:
             self.may_take_effect = False
             return self.end(refusal_for(error))
         # The log would wait for this command's keys, or make a version that its reply does not name.
-        request.avoids_log = request.is_blocked() or self.view.late is not None
+        request.avoids_log = request.is_blocked() or self.view.overlay.late is not None
         return 0 if request.is_blocked() else self.unlock()
 
     cdef int write_done(self, Write request) except -1:
         self.may_take_effect = False       # the request has checked what its error says (pending.pyx)
         self.view.settle(request.changes)
-        if self.view.overruled and request.may_take_effect:
-            self.coordinator.note_overruled(self.view.overruled)
+        if self.view.overlay.overruled and request.may_take_effect:
+            self.coordinator.note_overruled(self.view.overlay.overruled)
         if request.result == SUCCESS:
             return self.end(None)
         return self.end(request.text, RETRY_ELSEWHERE if request.not_begun else NO_RETRY)

@@ -72,7 +72,7 @@ class DotRead(Job):
     dot = None
 
     def run_for(self, context, view):
-        view.passes_marks = True           # it cannot wait here; a key that was held counts as changed
+        view.overlay.passes_marks = True   # it cannot wait here; a key that was held counts as changed
         self.dot = watch_copied(context, self.db, self.args[1])
 
 

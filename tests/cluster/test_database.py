@@ -47,9 +47,10 @@ class Replicated:
             try:
                 reply = command(KeyspaceView(view, self.local))
             except NeedsDisk:
-                view.states.update({key: self.states.get(key, State()) for key in view.unread})
+                view.reads.states.update({key: self.states.get(key, State()) for key in view.reads.unread})
             else:
-                self.states.update({key: view.written_state(key) for key in list(view.written)})
+                overlay = view.overlay
+                self.states.update({key: overlay.written_state(key) for key in list(overlay.written)})
                 return reply
 
     def advance(self, ms):

@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from cluster.atomic.view import version_of
+from cluster.atomic.command_state import version_of
 from cluster.bus.wire import BadFrame, frame_of, split_versions
 from cluster.placement.keys import stored_key
 from cluster.versions.state import DamagedState, State, blind, from_record, put

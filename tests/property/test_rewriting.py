@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from cluster.atomic.view import version_of
+from cluster.atomic.command_state import version_of
 from cluster.versions.rewriting import annotated, is_only_annotated, rewritten
 from cluster.versions.state import State, annotate, blind, count_on, merge, put, winner
 from cluster.versions.version import Version

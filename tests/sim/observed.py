@@ -310,8 +310,8 @@ class Witness:
         """Note the dot that the log gives to a plain write."""
         reply, first = run_for(job, context, view), (job.write.hlc, job.write.actor)
         operation = next((one for one in self.world.operations if first in one.dots), None)
-        if operation is not None and not view.unread:
-            written = view.written_state(job.stored[0])
+        if operation is not None and not view.reads.unread:
+            written = view.overlay.written_state(job.stored[0])
             dot = None if written is None else (winner(written).hlc, winner(written).actor)
             operation.stamped(*(dot or first))
             key, now_us = operation.key, self.world.loop.now_us
@@ -322,7 +322,7 @@ class Witness:
 
     def note_logged_run(self, key, view, written):
         """A command that has not had to read other replicas was shown the version of its own."""
-        seen = view.states.get(key.stored)
+        seen = view.reads.states.get(key.stored)
         if seen is None:
             seen = state_of(record_of(self.world.running.store, key.stored))
         key.logged_runs.append((max(written.hlc, written.annotation), seen))
@@ -344,10 +344,10 @@ class Witness:
         operation.take_back()
         seen = view.state(key.stored) if operation.kind == "INCR" or operation.annotates else None
         reply = call()
-        if key.stored not in view.written:
+        if key.stored not in view.overlay.written:
             return reply
-        first = winner(view.written_state(key.stored))
-        if view.actor & LOG_ACTORS and not view.unread and key.mode not in ("counter", "serial"):
+        first = winner(view.overlay.written_state(key.stored))
+        if view.actor & LOG_ACTORS and not view.reads.unread and key.mode not in ("counter", "serial"):
             self.note_logged_run(key, view, first)
         if operation.annotates:
             self.note_annotation(operation, seen, first, view.clock.last)

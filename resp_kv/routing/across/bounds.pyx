@@ -33,7 +33,7 @@ cdef Py_ssize_t weight_of_trial(View view, Share share) except -1:
     """Return the size of what a key's commands have just written, or their own if that is more."""
     cdef Py_ssize_t size = 0 if view.used is None else view.used.bytes_changed(share.key)
     cdef Sibling sibling
-    written = view.written.get(share.key)
+    written = view.overlay.written.get(share.key)
     if type(written) is Version:
         size += len((<Version>written).value)
     elif written is not None and (<State>written).head is not None:

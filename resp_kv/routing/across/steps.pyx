@@ -55,13 +55,13 @@ cdef list run_step(CommandContext context, Step step, Header header, list reques
     run.context, run.view, run.step, run.header = context, context.view, step, header
     run.may_wait = len(requests) == 1
     run.mark_waits = context.real.router.locks.mark_waits
-    run.view.passes_marks = True
+    run.view.overlay.passes_marks = True
     cdef list answers = [run.answer(request) for request in requests]
     if step == HOLD or step == HOLD_FIRST:
         run.mark_all(requests, answers)
     if run.unchanged:
         note_aliases(run.view, run.unchanged)
-    run.view.passes_marks = False
+    run.view.overlay.passes_marks = False
     return answers
 
 
@@ -211,13 +211,13 @@ cdef class Run:
     cdef bytes run_on_trial(self, Share share):
         """Nobody is told of what the commands do, and nothing is counted."""
         cdef int observed = self.context.traffic.observed
-        cdef uint64_t hits = self.view.shared.hits, misses = self.view.shared.misses
+        cdef uint64_t hits = self.view.source.shared.hits, misses = self.view.source.shared.misses
         self.context.traffic.observed = 0
         try:
             return run_commands(self.context, share, False)
         finally:
             self.context.traffic.observed = observed
-            self.view.shared.hits, self.view.shared.misses = hits, misses
+            self.view.source.shared.hits, self.view.source.shared.misses = hits, misses
 
     cdef Part read(self, Part request):
         cdef Part answer = self.look(request)
@@ -268,10 +268,10 @@ cdef class Run:
 
     cdef int mark_all(self, list requests, list answers) except -1:
         """Drop what the trials have written. The run goes on, so the lease of its start still counts."""
-        cdef uint64_t run_ms = self.view.run_ms
+        cdef uint64_t run_ms = self.view.source.run_ms
         cdef Py_ssize_t at
         self.view.begin()
-        self.view.run_ms, self.view.passes_marks = run_ms, True
+        self.view.source.run_ms, self.view.overlay.passes_marks = run_ms, True
         for at in range(len(requests)):
             if (<Part>answers[at]).verdict == DONE:
                 self.hold(requests[at], answers[at])
@@ -439,7 +439,7 @@ cdef class Run:
         """Repeat the trial for a key that had expired by the time of the attempt."""
         self.view.put_blind(share.key, b"", True)
         cdef bytes replies = self.run_on_trial(share)
-        del self.view.written[share.key]
+        del self.view.overlay.written[share.key]
         return replies
 
     # -- for the resolver ---------------------------------------------------------------------

@@ -395,7 +395,7 @@ class DryRun(Job):
         self.missed: list[bytes] = []    # the keys that get the event `keymiss`
 
     def run_for(self, context: Any, view: Any) -> Any:
-        view.passes_marks = True
+        view.overlay.passes_marks = True
         self.touched = self.keys_for_coordinator(context.keyspace, view)
         self.is_left = bool(self.touched)
         self.missed = []
@@ -404,8 +404,8 @@ class DryRun(Job):
                 self.missed = missed_keys(context, self.row, self.args)
             context.waits_with = self.memo
             self.reply = self.row.handler(context, self.args)
-            self.memo, self.touched = context.memo, list(view.written)
-        self.seen = {key: state.seen.hlc_max for key, state in view.states.items()}
+            self.memo, self.touched = context.memo, list(view.overlay.written)
+        self.seen = {key: state.seen.hlc_max for key, state in view.reads.states.items()}
         view.begin()
         return OK
 

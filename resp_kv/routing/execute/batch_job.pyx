@@ -100,8 +100,8 @@ cdef class BatchJob(Job):
                 break
             if out.size > REPLY_BYTES_MAX:
                 raise StoreError(TOO_LARGE)
-            if (<View>view).counted_bytes > checked_bytes + PART_WRITTEN_BYTES:
-                checked_bytes, written_bytes = (<View>view).counted_bytes, view.written_bytes()
+            if (<View>view).overlay.counted_bytes > checked_bytes + PART_WRITTEN_BYTES:
+                checked_bytes, written_bytes = (<View>view).overlay.counted_bytes, view.written_bytes()
                 if written_bytes > PART_WRITTEN_BYTES and self.is_whole():
                     break
                 if written_bytes > WRITTEN_BYTES_MAX:
@@ -115,7 +115,7 @@ cdef class BatchJob(Job):
                 out.truncate(before)       # it goes again, so that the receipt of the others is kept
                 break
             answered += 1
-            (<View>view).has_run_script = context.instant.scripts != 0
+            (<View>view).overlay.has_run_script = context.instant.scripts != 0
             if self.wakeups is not None:
                 self.wakeups.after_command()
             if end_ms and not is_quick(line) and clock_ms(view) > end_ms:

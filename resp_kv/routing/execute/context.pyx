@@ -141,7 +141,7 @@ cdef class CommandContext(Call):
         self.db, self.resp, self.home, self.sent_user = db, resp, home, user
         self.keyspace, self.may_wait = keyspace_view(view, local), True
         if view is not None:
-            view.shared = local.shared
+            view.source.shared = local.shared
         return 0
 
     @property
@@ -187,7 +187,7 @@ cdef class CommandContext(Call):
         """Only the first script of a run may wait for the keys that it names: a later one would repeat it."""
         if self.instant is None:
             return 0
-        (<View>self.view).has_run_script |= self.instant.scripts != 0
+        (<View>self.view).overlay.has_run_script |= self.instant.scripts != 0
         return self.instant.begin_script()
 
     cdef object run(self, Command row, list args):

@@ -52,8 +52,8 @@ cdef class IncomingJob(RoutedJob):
             if number_in(view, key) >= self.command.ticket.number:     # it was cancelled, or given up
                 raise StoreError(GIVEN_UP)
         reply = RoutedJob.run_job(self, view)
-        if view.written or self.job.messages:
-            self.write_receipts(view, settled(reply) if view.late else reply)
+        if view.overlay.written or self.job.messages:
+            self.write_receipts(view, settled(reply) if view.overlay.late else reply)
         return reply
 
     cdef int write_receipts(self, View view, reply) except -1:
@@ -69,7 +69,7 @@ cdef class IncomingJob(RoutedJob):
             replies = dict.fromkeys(self.receipts)
         else:
             replies = {partition: [] for partition in self.receipts} if job.messages else {
-                roster.plan_of(<bytes>key).partition: [] for key in view.written}
+                roster.plan_of(<bytes>key).partition: [] for key in view.overlay.written}
             for partition, one in zip(job.partition_of_each(self.node, roster), elements_of(reply.text)):
                 if partition in replies:
                     (<list>replies[partition]).append(one)

@@ -223,7 +223,7 @@ cdef class Job:
         self.instant.fault, self.instant.scripts = None, 0
         self.wakeups = begin_run(self.wakeups, node, view)
         context.report = self.report = begin_report(node, view.leader is not None)
-        cdef Shared shared = view.shared
+        cdef Shared shared = view.source.shared
         cdef uint64_t hits = shared.hits, misses = shared.misses
         cdef bint is_repeated = False
         try:
@@ -260,7 +260,7 @@ cdef class Job:
         finally:
             channels.held = None
             context.report.end_run()
-            if is_repeated or view.lacks():    # only the last run counts its lookups
+            if is_repeated or view.reads.lacks():    # only the last run counts its lookups
                 shared.hits, shared.misses = hits, misses
             if self.instant.fault is not None and self.is_batch and not self.is_single():
                 kind = DamagedStore if isinstance(self.instant.fault, DamagedStore) else StoreError

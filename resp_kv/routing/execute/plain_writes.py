@@ -77,14 +77,15 @@ class PlainWriteJob(Job):
 
     def run_for(self, context: Any, view: Any) -> Any:
         key, write = self.stored[0], self.write
-        view.passes_marks = True           # as it would have without the log
+        view.overlay.passes_marks = True   # as it would have without the log
         if was_seen(view, key, write.hlc, write.actor) or rests_on_later_write(view, key, write.yields_above):
             return OK
         if write.flags & Flag.IN_DOUBT and yield_to_same_node(view, key, write.hlc, write.actor):
             return OK
         if write.flags & Flag.IN_DOUBT and may_be_forgotten(view, write.hlc):
             raise StoreError(TOO_OLD)
-        view.valued.pop(key, None)         # it is still blind, so it may replace a plain write that it misses
+        # It is still blind, so it may replace a plain write that it misses.
+        view.overlay.valued.pop(key, None)
         view.put_blind(key, self.value, bool(write.flags & Flag.TOMBSTONE), write.deadline_ms)
         return OK
 

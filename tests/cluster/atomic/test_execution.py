@@ -216,7 +216,7 @@ def add_fields(view):
 @pytest.mark.parametrize("dying", [1, 2])
 def test_a_replica_dies_between_head_and_items(nodes, dying):
     def count(view):
-        if view.states:
+        if view.reads.states:
             nodes.down(dying)
         return len(KeyspaceView(view, SimpleNamespace(database=0, shared=None)).collection(b"a", Hash))
 

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.atomic.keyspace_view import KeyspaceView
-from cluster.atomic.view import View, state_of_nothing
+from cluster.atomic.view import View
 from cluster.errors import NeedsDisk, PairTooLarge, StoreError
 from cluster.placement.keys import stored_key
 from cluster.versions.hlc import Clock
@@ -33,7 +33,7 @@ def stored(key):
 
 def seen(view, key, value=None, **fields):
     """The quorum read of a key."""
-    view.states[stored(key)] = state_of_nothing() if value is None else blind(
+    view.reads.states[stored(key)] = State() if value is None else blind(
         EARLIER, ACTOR, value, fields.get("tombstone", False), fields.get("deadline_ms", 0))
 
 
@@ -47,10 +47,10 @@ def test_what_is_not_read_yet_is_asked_for_once(view, keys):
         for door in (keys.get, keys.exists, keys.deadline, keys.dot, keys.state):
             with pytest.raises(NeedsDisk):
                 door(b"a")
-    assert list(view.wanted) == [stored(b"a")]
+    assert list(view.reads.wanted) == [stored(b"a")]
     with pytest.raises(NeedsDisk):
         keys.need([b"a", b"b", b"c"])
-    assert list(view.wanted) == [stored(b"a"), stored(b"b"), stored(b"c")]
+    assert list(view.reads.wanted) == [stored(b"a"), stored(b"b"), stored(b"c")]
 
 
 def test_many_keys_are_asked_for_without_looking_through_all_each_time(view):
@@ -63,10 +63,10 @@ def test_many_keys_are_asked_for_without_looking_through_all_each_time(view):
             return bytes.__eq__(self, other)
 
     for number in range(1000):
-        for door in (view.state, view.copies_of):
+        for door in (view.state, view.reads.copies_of):
             with pytest.raises(NeedsDisk):
                 door(Counted(b"%d" % number))
-    assert len(view.wanted) == len(view.wanted_copies) == 1000 and Counted.compared < 1000
+    assert len(view.reads.wanted) == len(view.reads.wanted_copies) == 1000 and Counted.compared < 1000
 
 
 def test_reading(view, keys):
@@ -96,7 +96,7 @@ def test_a_write_without_a_look_is_blind(view, keys):
         [sibling] = written(view, key).siblings
         assert sibling.actor == ACTOR and sibling.tombstone == tombstone
         assert written(view, key).covers(EARLIER, 5)             # everything older
-    assert list(view.wanted) == []
+    assert list(view.reads.wanted) == []
 
 
 def test_a_write_after_a_look_replaces_just_what_was_seen(view, keys):
@@ -200,7 +200,7 @@ def test_walks_load_on_the_spot_and_leave_things_as_they_were(view, rig):
 
 
 def test_a_forgotten_key_no_longer_counts_as_compared(view):
-    view.take_compared([stored(b"a"), stored(b"b")])
+    view.reads.take_compared([stored(b"a"), stored(b"b")])
     view.forget(stored(b"a"))
     view.forget_read()
-    assert view.unread == [stored(b"b")]
+    assert view.reads.unread == [stored(b"b")]

@@ -4,7 +4,7 @@ import errno
 
 import pytest
 
-from cluster.atomic.view import version_of
+from cluster.atomic.command_state import version_of
 from cluster.bus.wire import frame_of
 from cluster.placement.assignment import AT_REST, FILLED, FILLING, Assignment
 from cluster.placement.keys import stored_key

@@ -55,7 +55,7 @@ def test_a_pop_is_undone_although_its_node_has_lost_the_last_answers_of_the_othe
 
 def test_a_repeated_pop_does_not_wait_again_while_its_receipt_is_being_read(search):
     search.reach(partial(waiting, whole_database=True),
-                 calls(jobs, "refuse_guesses", lambda view: view.unread), 59000199)
+                 calls(jobs, "refuse_guesses", lambda view: view.reads.unread), 59000199)
 
 
 def test_a_pop_is_put_back_although_its_leader_has_lost_power_and_the_followers_are_killed_later(search):

@@ -184,7 +184,7 @@ class WaitJob(Job):
 def refuse_guesses(view: Any) -> None:
     """Raise NeedsDisk if the run has gone on with this replica's copy of a key that is not read yet. The next
     run would undo its writes, but not what it has done to the queues."""
-    if view.unread:
+    if view.reads.unread:
         raise NeedsDisk
 
 

@@ -154,7 +154,7 @@ class LeaderQueues:
                         self.close(demand)
         if key not in self.awaited:
             self.filled.discard(key)
-        if key in self.awaited and key in view.written:
+        if key in self.awaited and key in view.overlay.written:
             self.served_hlcs[key] = view.state(key).seen.hlc_max
 
     def release(self, waiter: Waiter) -> None:

@@ -67,7 +67,7 @@ cdef class Wakeups:
 cdef int note_new_keys(Wakeups wakeups) except -1:
     """A run only adds keys to the view, and a dict keeps their order."""
     cdef PyObject* key
-    cdef dict written = wakeups.view.written
+    cdef dict written = wakeups.view.overlay.written
     if written is not wakeups.written:
         wakeups.written, wakeups.position, wakeups.seen = written, 0, 0
     while wakeups.seen < len(written) and PyDict_Next(written, &wakeups.position, &key, NULL):

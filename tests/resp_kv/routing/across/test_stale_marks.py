@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.atomic.view import version_of
+from cluster.atomic.command_state import version_of
 from cluster.placement.keys import stored_key
 from resp_kv.routing.across.parts import Step
 from tests.resp_kv.routing.across.between_steps import outcome

@@ -1,5 +1,5 @@
 # Everything is built into .venv, from the sources of this folder and nothing else.
-# `make` alone prints the targets. PYTHON=python3.12 chooses another interpreter.
+# `make` alone prints the usual targets. PYTHON=python3.12 chooses another interpreter.
 
 SHELL := /bin/bash
 PYTHON ?= python3
@@ -27,6 +27,7 @@ WHEN_IDLE = $(shell chrt --idle 0 true 2> /dev/null && echo chrt --idle 0 || ech
 FAILOVER := tests/e2e/failover/test_scenarios.py
 UPGRADE := tests/upgrade/test_upgrade.py
 ON_TWO_CORES_EACH := -n $(shell echo $$((($$(nproc) + 1) / 2)))
+BENCHMARKS = $(sort engine follow json $(patsubst benchmarks/%/__main__.py,%,$(wildcard benchmarks/*/__main__.py)))
 LINTERS := ruff types cython-lint cython-style
 SOURCES := $(shell find resp_kv engine cluster -name '*.pyx' -o -name '*.pxd' -o -name '*.h')
 SOURCES += $(filter-out %/__init__.py,$(wildcard $(patsubst %.pxd,%.py,$(filter %.pxd,$(SOURCES)))))
@@ -51,15 +52,19 @@ INSTALL := RESP_KV_MODULES=no $(BIN)/python -m pip install -q --disable-pip-vers
 ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
-.PHONY: help build serve cluster test test-ci test-release test-cost test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy $(LINTERS) test-bytecode format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
-	bench-across bench-aging bench-distance bench-follow bench-json bench-levels bench-memory bench-nodes bench-scale bench-sustained bench-transfer bench-ycsb differential cluster-clients check clean distclean $(LEFT_OVER) \
+.PHONY: help help-more build serve cluster test test-ci test-release test-cost test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy $(LINTERS) test-bytecode format docs bench bench-engine demo-autoscale soak fuzz wheels \
+	differential cluster-clients check clean distclean $(LEFT_OVER) \
 	ci-in-turn ci-old-releases ci-this-release ci-mixed-releases ci-failover-and-upgrade ci-simulator
 ifneq ($(FLAGS_NOW),$(shell cat $(FLAGS) 2> /dev/null))
 .PHONY: $(FLAGS)
 endif
 
-help:  ## print the targets
+help:
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
+	@echo "'make help-more' lists the targets for rarer tasks."
+
+help-more:
+	@awk -F ':.*#: ' '/^[a-z0-9-]+:.*#: / { printf "  make %-16s %s\n", $$1, $$2 }' Makefile
 
 build: $(READY)  ## make .venv and compile what changed
 
@@ -110,30 +115,30 @@ ci-simulator:
 test-release: $(READY)  ## the long tests and SEEDS=5000 new seeds, in hours; goes on where it was interrupted
 	@$(TESTING) $(BIN)/python -m tests.release $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(ARGS)
 
-test-cost: $(READY)  ## CPU time of each test file, with its servers; LEVEL=quick, ci or release
+test-cost: $(READY)  #: CPU time of each test file, with its servers; LEVEL=quick, ci or release
 	$(PYTEST) $(SIDE_BY_SIDE) -p tests.cost --level $(or $(LEVEL),quick) $(or $(ARGS),tests)
 
 sim: $(READY)  ## simulated clusters under faults: SEEDS=10000 SCENARIO=tempest, SEED=1 the first; see python -m tests.sim --help
 	$(BIN)/python -m tests.sim --seed $(or $(SEED),1) --seeds $(or $(SEEDS),1000) $(if $(SCENARIO),--scenario $(SCENARIO))
 
-test-fast: $(READY)  ## unit and tidy tests only, a minute
+test-fast: $(READY)  #: unit and tidy tests only, a minute
 	$(PYTEST) -n $$(nproc) --dist loadgroup -m "not slow and not long" tests --ignore=tests/e2e --ignore=tests/property \
 		--ignore=tests/fuzz --ignore=tests/sim
 
-test-e2e: $(READY)  ## real processes and real clients only
+test-e2e: $(READY)  #: real processes and real clients only
 	$(BIN)/pytest $(SIDE_BY_SIDE) tests/e2e
 
-test-failover: $(READY)  ## three nodes at their defaults, while a leader is cut off, behind, empty, busy, dead or slow; ARGS="-k spread"
+test-failover: $(READY)  #: three nodes at their defaults, while a leader is cut off, behind, empty, busy, dead or slow; ARGS="-k spread"
 	$(BIN)/pytest -vv $(ON_TWO_CORES_EACH) tests/e2e/failover/test_scenarios.py $(ARGS)
 
-test-faults: $(READY)  ## the same nodes under commands of all kinds, with cut links, failing followers and faults in a row
+test-faults: $(READY)  #: the same nodes under commands of all kinds, with cut links, failing followers and faults in a row
 	$(BIN)/pytest -vv $(ON_TWO_CORES_EACH) -m long tests/e2e/failover/test_faults.py $(ARGS)
 
-test-upgrade: $(READY)  ## builds earlier releases from the history, and upgrades three nodes of them under load
+test-upgrade: $(READY)  #: builds earlier releases from the history, and upgrades three nodes of them under load
 	$(BIN)/pytest -s tests/upgrade/test_upgrade.py $(ARGS)
 
 # The libraries come first on the path, so that the compiled modules and the test tools of .venv are reused.
-test-lowest: $(READY) $(LOWEST)/.installed  ## the lowest versions of libraries that pyproject.toml allows
+test-lowest: $(READY) $(LOWEST)/.installed  #: the lowest versions of libraries that pyproject.toml allows
 	LOWEST=yes PYTHONPATH="$(abspath $(LOWEST))" $(BIN)/pytest tests/package/test_libraries.py \
 		tests/resp_kv/autoscale/test_kubernetes.py tests/resp_kv/cli/test_output.py tests/resp_kv/metrics $(ARGS)
 
@@ -143,27 +148,27 @@ $(LOWEST)/.installed: pyproject.toml | $(READY)
 		--target $(LOWEST) $$($(BIN)/python tests/package/lowest.py autoscale client | tr -d ' ')
 	@touch $@
 
-fuzz: $(READY)  ## hostile bytes, SECONDS_OF_FUZZ=60 for each format
+fuzz: $(READY)  #: hostile bytes, SECONDS_OF_FUZZ=60 for each format
 	FUZZ_SECONDS=$(SECONDS_OF_FUZZ) $(BIN)/pytest tests/fuzz
 
-cluster-clients: $(READY)  ## five cluster clients against Redis Cluster and us, while nodes join, leave, die and return
+cluster-clients: $(READY)  #: five cluster clients against Redis Cluster and us, while nodes join, leave, die and return
 	$(BIN)/pytest -s -m long tests/e2e/against_redis_cluster
 
-differential: $(READY)  ## random commands against Redis 8.8 for MINUTES=10; SEED=n EPISODE=n repeats a failure
+differential: $(READY)  #: random commands against Redis 8.8 for MINUTES=10; SEED=n EPISODE=n repeats a failure
 	$(BIN)/python -m tests.e2e.differential --minutes $(or $(MINUTES),10) $(if $(SEED),--seed $(SEED)) $(if $(EPISODE),--episode $(EPISODE)) $(ARGS)
 
-property-long: $(READY)  ## the engine against a dict for hours; MODEL_EXAMPLES=5000 MODEL_STEPS=100
+property-long: $(READY)  #: the engine against a dict for hours; MODEL_EXAMPLES=5000 MODEL_STEPS=100
 	MODEL_EXAMPLES=$(or $(MODEL_EXAMPLES),5000) MODEL_STEPS=$(or $(MODEL_STEPS),100) \
 		$(BIN)/pytest --timeout 86400 --hypothesis-profile explore tests/property/test_engine_model.py
 
-crash-long: $(READY)  ## power failures at every operation of 20 runs, all kinds of remains; bit flips
+crash-long: $(READY)  #: power failures at every operation of 20 runs, all kinds of remains; bit flips
 	CRASH_POINT_RUNS=20 CRASH_POINT_VARIANTS=7 BIT_FLIPS=5000 \
 		$(BIN)/pytest --timeout 86400 tests/engine/test_crash_points.py tests/engine/test_bit_flips.py
 
 lint: $(INSTALLED)  ## ruff, cython-lint and mypy
 	@$(MAKE) --no-print-directory --output-sync -j 2 $(LINTERS)
 
-lint-deploy: $(READY)  ## check the files under deploy/; installs its linters, and needs npx and promtool
+lint-deploy: $(READY)  #: check the files under deploy/; installs its linters, and needs npx and promtool
 	@$(BIN)/python -m pip install -q --disable-pip-version-check check-jsonschema kubernetes-validate
 	$(BIN)/check-jsonschema --builtin-schema vendor.compose-spec deploy/docker/compose.yaml
 	$(BIN)/kubernetes-validate --strict deploy/kubernetes/*.yaml
@@ -184,7 +189,7 @@ cython-style:
 	$(BIN)/pycodestyle --filename '*.pyx,*.pxd' --max-line-length 110 engine cluster resp_kv \
 		--ignore E121,E123,E126,E133,E203,E211,E225,E226,E227,E241,E242,E251,E271,E272,E275,E4,E704,E9,W5
 
-format: $(INSTALLED)  ## sort imports and repair what ruff can repair
+format: $(INSTALLED)  #: sort imports and repair what ruff can repair
 	$(BIN)/ruff check --fix .
 
 docs: $(READY)  ## generate the references of commands, directives and metrics, and build the site
@@ -192,65 +197,27 @@ docs: $(READY)  ## generate the references of commands, directives and metrics, 
 	$(BIN)/python -m sphinx -W --keep-going -q -c docs . build/site
 	@echo "open build/site/docs/index.html"
 
-bench-summary: $(READY)  ## the tables of docs/performance.md: one node and three, beside Redis and Kvrocks
-	$(BIN)/python -m benchmarks.summary $(ARGS)
+bench: bench-$(or $(NAME),server)  ## run the benchmark NAME=ycsb with ARGS="--help"; benchmarks/README.md has the names
 
-bench: $(READY)  ## side by side with redis-server
-	$(BIN)/python -m benchmarks.server $(ARGS)
+# A name is that of a package in benchmarks/, unless it stands here.
+BENCHMARK_json := documents
+BENCHMARK_follow := cluster.follow
+bench-%: $(READY)
+	@[ -e benchmarks/$*/__main__.py -o -n "$(BENCHMARK_$*)" ] || \
+		{ echo "There is no benchmark '$*'. The names are: $(BENCHMARKS)"; exit 2; }
+	$(BIN)/python -m benchmarks.$(or $(BENCHMARK_$*),$*) $(ARGS)
 
-bench-cluster: $(READY)  ## three nodes beside a redis-server and its two replicas; ARGS="--only families" takes 6 minutes, "--only sizes" has real sizes
-	$(BIN)/python -m benchmarks.cluster $(ARGS)
-
-bench-across: $(READY)  ## transactions across slots beside those of a whole database; ARGS="--short --only mixed"
-	$(BIN)/python -m benchmarks.across $(ARGS)
-
-bench-levels: $(READY)  ## what naming a level costs, and what each level gives and takes; 6 minutes
-	$(BIN)/python -m benchmarks.levels $(ARGS)
-
-bench-failure: $(READY)  ## what clients see while a node dies, freezes, is cut off, loses its disk; 15 minutes
-	$(BIN)/python -m benchmarks.failure $(ARGS)
-
-bench-distance: $(READY)  ## data centres 70 ms apart: the layouts, bytes on the long link, round trips; needs root
-	$(BIN)/python -m benchmarks.distance $(ARGS)
-
-bench-nodes: $(READY)  ## frames between 3, 6 and 12 nodes, in the background and for each command
-	$(BIN)/python -m benchmarks.nodes $(ARGS)
-
-bench-transfer: $(READY)  ## refilling a lost disk of 1 and 4 GB, beside the full syncs of Redis and Kvrocks
-	$(BIN)/python -m benchmarks.transfer $(ARGS)
-
-bench-scale: $(READY)  ## DBSIZE, restarts, idling, backup and restore on 10 GB; ARGS="--gigabytes 1" for less
-	$(BIN)/python -m benchmarks.scale $(ARGS)
-
-bench-sustained: $(READY)  ## 10,000 commands a second on 2 GB under maxmemory 256mb, beside Kvrocks; ARGS="--seconds 720" for longer
-	$(BIN)/python -m benchmarks.sustained $(ARGS)
-
-bench-ycsb: $(READY)  ## YCSB's loads on a default cluster, beside Kvrocks with two replicas and 0.4.0; ARGS="--variants hashes cold"
-	$(BIN)/python -m benchmarks.ycsb $(ARGS)
-
-bench-json: $(READY)  ## JSON documents of 1 to 100 KB on one node, beside Kvrocks
-	$(BIN)/python -m benchmarks.documents $(ARGS)
-
-bench-follow: $(READY)  ## import --follow under 10,000 writes a second, and the pause at the switch
-	$(BIN)/python -m benchmarks.cluster.follow $(ARGS)
-
-bench-memory: $(READY)  ## peak resident memory under maxmemory, with ten times as much data
-	$(BIN)/python -m benchmarks.memory $(ARGS)
-
-bench-aging: $(READY)  ## CPU, memory and disk after one and ten units of history, with constant live data; ARGS="--only sets"
-	$(BIN)/python -m benchmarks.aging $(ARGS)
-
-demo-autoscale: $(READY)  ## a cluster that follows its load for 3 minutes, and docs/autoscale.svg of it
+demo-autoscale: $(READY)  #: a cluster that follows its load for 3 minutes, and docs/autoscale.svg of it
 	$(BIN)/python -m benchmarks.elastic.autoscale $(ARGS)
 
-soak: $(READY)  ## real nodes under random faults for MINUTES=10, three and then five, with SEED=n again; what was acknowledged must be found
+soak: $(READY)  #: real nodes under random faults for MINUTES=10, three and then five, with SEED=n again; what was acknowledged must be found
 	$(BIN)/python -m tests.soak --minutes $(or $(MINUTES),10) $(if $(SEED),--seed $(SEED)) $(ARGS)
 	$(BIN)/python -m tests.soak --minutes $(or $(MINUTES),10) $(if $(SEED),--seed $(SEED)) --nodes 5 $(ARGS)
 
-bench-engine: $(READY)  ## CPU time of the engine's parts
+bench-engine: $(READY)
 	@for program in benchmarks/engine/[!_]*.py; do echo "== $$program"; $(BIN)/python $$program || exit 1; done
 
-wheels: $(NEEDED)  ## wheels for the Pythons that are at hand, into dist/; PYTHONS="python3.12 python3.13"
+wheels: $(NEEDED)  #: wheels for the Pythons that are at hand, into dist/; PYTHONS="python3.12 python3.13"
 	@$(BIN)/python -m pip install -q --disable-pip-version-check auditwheel patchelf
 	@rm -rf build/wheels build/lib* build/temp*
 	@for python in $(PYTHONS); do \
@@ -262,14 +229,14 @@ wheels: $(NEEDED)  ## wheels for the Pythons that are at hand, into dist/; PYTHO
 	@PATH="$(BIN):$$PATH" $(BIN)/auditwheel repair -w dist build/wheels/*.whl
 	@ls dist
 
-check: $(RUNNABLE)  ## verify every byte of DIR=./data while no server uses it
+check: $(RUNNABLE)  #: verify every byte of DIR=./data while no server uses it
 	$(BIN)/resp-kv check "$(DIR)"
 
-clean:  ## remove what was compiled; keeps .venv and data
+clean:  #: remove what was compiled; keeps .venv and data
 	find resp_kv engine cluster -name '*.so' -delete -o -name '*.c' -delete
 	rm -rf build *.egg-info .pytest_cache .mypy_cache .ruff_cache .hypothesis $(COMPILED) $(READY) $(RUNNABLE)
 
-distclean: clean  ## remove .venv as well; keeps data
+distclean: clean  #: remove .venv as well; keeps data
 	rm -rf .venv
 
 # The compiler takes both cores for minutes and pip one for a minute: they share them.

@@ -46,7 +46,7 @@ MISSION = {
     "memtable, SSTables, bloom filters and compression": ["test_tables.py"],
     "always available": [
         "test_cluster_failures.py::test_a_node_dies_under_load_and_comes_back[spread]",
-        "test_unnoticed_failover.py::test_redis_cli_counts_exactly[freeze-1]"],
+        "failover/test_programs.py::test_redis_cli_counts_exactly[small-whole-freeze]"],
     "low latency beside a frozen node": [
         "test_cluster_failures.py::test_blind_commands_go_round_a_node_that_froze"],
     "servers added and removed with traffic": [

@@ -162,6 +162,13 @@ class Cluster:
         for node in self.nodes:
             node.database = database
 
+    def ranked(self, key):
+        """Return the numbers of a key's replicas, that of its preferred leader first."""
+        with self.running()[0].client() as client:
+            where = texts(client.execute_command("KV.WHERE", key))
+        addresses = [f"{node.host}:{node.port}" for node in self.nodes]
+        return [addresses.index(texts(replica)["address"]) for replica in where["replicas"]]
+
     def whole_database_of(self, number):
         """Return a whole database whose first replica is this node. The nodes' random ids decide that, so
         very rarely there is none, and database 1 stands in."""

@@ -1,21 +1,17 @@
-"""A node that runs a long command is busy, not dead: the command runs once, and other clients wait or get
-BUSY, as on Redis."""
+"""Scripts without end on three nodes: who is refused, and what ends them. The scenarios with bystanders
+are in failover/test_long_commands.py."""
 
 import itertools
 import os
 import re
 import signal
-import subprocess
-import threading
 import time
-from contextlib import contextmanager
 
 import pytest
 import redis
 
 from tests.e2e.certificates import make_certificates, needs_openssl, tls_options
-from tests.e2e.cluster import accepted, reached_by
-from tests.e2e.conftest import tool
+from tests.e2e.cluster import FEW_PARTITIONS
 from tests.e2e.sentinel.rig import SentinelCluster
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import encoded
@@ -30,6 +26,7 @@ while true do end"""
 LIBRARY = b"#!lua name=busy\nredis.register_function('endless', function(KEYS) %b end)" % ENDLESS
 TROUBLE = re.compile(
     r"member .*: (?:suspect|down|no connection).*|too few replicas.*|the master of .*|Traceback")
+TRIAL_ROUNDS = 20_000_000
 NUMBERS = itertools.count()
 
 
@@ -47,12 +44,13 @@ def cluster(shared):
     use_threshold(shared, 5000)
 
 
-@pytest.fixture(scope="module")
-def rounds_a_second(shared):
-    """Of WORK, by the CPU time of the nodes, which does not depend on the load of the machine."""
-    before = cpu_seconds(shared)
-    shared[0].client().eval(WORK, 1, "trial", 20_000_000)
-    return int(20_000_000 / (cpu_seconds(shared) - before))
+def rounds_for(cluster, seconds):
+    """Return the argument with which WORK takes so much CPU time. On a loaded machine it may last much
+    longer, so nobody gets BUSY from now on."""
+    use_threshold(cluster, 0)
+    before_s = cpu_seconds(cluster)
+    cluster[0].client().eval(WORK, 1, "trial", TRIAL_ROUNDS)
+    return int(seconds * TRIAL_ROUNDS / (cpu_seconds(cluster) - before_s))
 
 
 def cpu_seconds(cluster):
@@ -93,94 +91,6 @@ def leader_first(cluster, database):
     return sorted(cluster.nodes, key=lambda node: f"begun {key.decode()}." not in node.log)
 
 
-@contextmanager
-def undisturbed(cluster, database):
-    """Each node has a client that counts meanwhile. None gets an error, no count is lost or repeated, and no
-    node logs a suspicion, a broken link or a new master."""
-    cluster.master()
-    starts, over, counts, key = [len(node.log) for node in cluster.nodes], threading.Event(), [], new_key()
-
-    def count(client):
-        while not over.wait(0.05):
-            try:
-                counts.append(client.incr(key))
-            except redis.RedisError as error:
-                counts.append(str(error))
-
-    threads = [threading.Thread(target=count, args=[client])
-               for client in cluster.clients(db=database, socket_timeout=300)]
-    for thread in threads:
-        thread.start()
-    try:
-        yield
-        wanted = len(counts) + 60          # a second, in which the Sentinels would react
-        eventually(lambda: len(counts) >= wanted)
-    finally:
-        over.set()
-        for thread in threads:
-            thread.join()
-    assert [each for each in counts if not isinstance(each, int)] == []
-    assert sorted(counts) == list(range(1, len(counts) + 1))
-    assert [TROUBLE.findall(node.log[start:]) for node, start in zip(cluster.nodes, starts, strict=True)] == [
-        [], [], []]
-
-
-def check_runs_once(cluster, database, place, rounds):
-    node, key = leader_first(cluster, database)[place], new_key()
-    with undisturbed(cluster, database):
-        assert node.client(db=database, socket_timeout=600).eval(WORK, 1, key, rounds) == 1
-    assert node.client(db=database).get(key) == b"1"
-    assert runs_of(cluster, key) == 1
-
-
-@pytest.mark.parametrize("database, place, seconds", [
-    (WHOLE, 0, 2), (SPREAD, 1, 2), pytest.param(WHOLE, 1, 2, marks=pytest.mark.long),
-    pytest.param(SPREAD, 0, 2, marks=pytest.mark.long), pytest.param(WHOLE, 1, 60, marks=pytest.mark.long)])
-def test_a_long_script_runs_once_and_others_wait(cluster, rounds_a_second, database, place, seconds):
-    use_threshold(cluster, 0)
-    check_runs_once(cluster, database, place, seconds * rounds_a_second)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("program, runs", [
-    ("redis-cli -c", 1), ("redis-benchmark -c 1 -n 1", 1), ("redis-benchmark --cluster -c 3 -n 3", 3)])
-def test_a_long_script_of_a_redis_tool_runs_once(cluster, rounds_a_second, program, runs):
-    """With --cluster, redis-benchmark replaces {tag} with a tag of the node that it sends the script to."""
-    use_threshold(cluster, 0)
-    name, *options = program.split()
-    node, prefix = leader_first(cluster, SPREAD)[1], f"tool{next(NUMBERS)}:"
-    with undisturbed(cluster, SPREAD):
-        done = subprocess.run([tool(name), "-p", str(node.port), *options, "EVAL", WORK, "1",
-                               prefix + "{tag}", str(2 * rounds_a_second)],
-                              capture_output=True, text=True, timeout=280)
-    assert done.returncode == 0 and "rror" not in done.stdout + done.stderr, done
-    client = node.client()
-    assert sum(map(int, client.mget(client.keys(prefix + "*")))) == runs
-    assert sum(each.log.count(f"begun {prefix}") for each in cluster.nodes) == runs
-
-
-@pytest.mark.long
-def test_a_long_script_of_a_cluster_client_runs_once(cluster, rounds_a_second):
-    use_threshold(cluster, 0)
-    node, key = leader_first(cluster, SPREAD)[1], new_key()
-    with redis.RedisCluster(node.host, node.port, socket_timeout=600) as client:
-        with undisturbed(cluster, SPREAD):
-            assert client.eval(WORK, 1, key, 2 * rounds_a_second) == 1
-        assert client.get(key) == b"1" and runs_of(cluster, key) == 1
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("database, place", [(WHOLE, 0), (WHOLE, 1), (SPREAD, 0), (SPREAD, 1)])
-def test_a_large_union_is_stored(cluster, database, place):
-    node = leader_first(cluster, database)[place]
-    client, sources, target = node.client(db=database, socket_timeout=300), [new_key(), new_key()], new_key()
-    for start in range(0, 200_000, 2000):
-        client.zadd(sources[start // 2000 % 2], {f"member:{n}": n for n in range(start, start + 2000)})
-    with undisturbed(cluster, database):
-        assert client.zunionstore(target, sources) == 200_000
-    assert client.zcard(target) == 200_000
-
-
 @pytest.mark.long
 def test_links_with_full_buffers_outlast_a_script(cluster):
     """The kernel would end them after 30 seconds. Plain writes fill them, and go on."""
@@ -208,28 +118,6 @@ def is_refused(link, *words):
     return link.ask(*words).startswith(b"-BUSY Redis is busy running a script.")
 
 
-def check_kill(cluster, database, sent_at, killed_at):
-    """The first command of another client is sent before the threshold, and waits."""
-    use_threshold(cluster, 300)
-    nodes, key, counter = leader_first(cluster, database), new_key(), new_key()
-    others, killer = [link_to(node, database) for node in nodes], nodes[killed_at].link()
-    script = begin_endless(cluster, nodes[sent_at], database, key)
-    assert all(is_refused(link, b"INCR", counter) for link in reversed(others))
-    assert is_refused(killer, b"FUNCTION", b"KILL")
-    assert killer.ask(b"SCRIPT", b"KILL") == b"+OK\r\n"
-    assert b"Script killed by user with SCRIPT KILL" in script.reply()
-    for number, link in enumerate(others, 1):
-        assert link.ask(b"INCR", counter) == b":%d\r\n" % number
-        assert link.ask(b"EXISTS", key) == b":0\r\n"
-        assert link.ask(b"SCRIPT", b"KILL").startswith(b"-NOTBUSY")
-
-
-@pytest.mark.parametrize("database, sent_at, killed_at", [
-    (WHOLE, 0, 1), (WHOLE, 1, 0), (SPREAD, 1, 1), (SPREAD, 0, 0), (SPREAD, 1, 2)])
-def test_others_get_busy_and_any_node_kills_it_after_a_write(cluster, database, sent_at, killed_at):
-    check_kill(cluster, database, sent_at, killed_at)
-
-
 def test_a_kill_waits_for_the_threshold_and_ends_a_function(cluster):
     use_threshold(cluster, 700)
     _, follower, third = leader_first(cluster, WHOLE)
@@ -245,6 +133,7 @@ def test_a_kill_waits_for_the_threshold_and_ends_a_function(cluster):
 
 
 def test_only_the_scripts_whole_database_is_refused(cluster):
+    """None of the plain keys lies in the partition of the whole database, where it would wait."""
     use_threshold(cluster, 100)
     leader, follower, _ = leader_first(cluster, WHOLE)
     whole, spread = link_to(follower, WHOLE), follower.client()
@@ -288,13 +177,8 @@ def test_a_node_that_freezes_in_a_script_is_replaced(cluster):
 @needs_openssl
 def test_a_standalone_cluster_with_tls_is_busy_like_one_redis(tmp_path):
     options = "--tls-cluster", "yes", *tls_options(make_certificates(tmp_path))
-    with SentinelCluster(tmp_path, "--cluster-standalone", "yes", *options, start=False) as cluster:
-        for node in cluster.nodes:
-            node.start(wait=False)
-        for node in cluster.nodes:
-            node.wait_until_up()
-        for client in cluster.clients():
-            eventually(lambda client=client: accepted(client.flushall) and len(reached_by(client)) == 3)
+    with SentinelCluster(tmp_path, "--cluster-standalone", "yes", *options, *FEW_PARTITIONS) as cluster:
+        cluster.flush()
         use_threshold(cluster, 2000)
         leader, follower, third = leader_first(cluster, 0)
         master, link = cluster.master(), link_to(third, 5)

@@ -21,7 +21,10 @@ from tests.release.table import table_of
 ROOT = Path(__file__).parents[2]
 # The long tests mostly wait for real processes, and the sweeps compute. Side by side, the sweeps would starve
 # the nodes, so they come afterwards.
-STAGES = {"long tests": ("--level", "release", "tests", "--ignore", "tests/sim"),
+# Each failover scenario keeps two cores busy with nodes at their default time-outs.
+FAILOVER, PAIRS_OF_CORES = "tests/e2e/failover", (len(os.sched_getaffinity(0)) + 1) // 2
+STAGES = {"long tests": ("--level", "release", "tests", "--ignore", "tests/sim", "--ignore", FAILOVER),
+          "failover scenarios": ("--level", "release", FAILOVER, "-n", str(PAIRS_OF_CORES)),
           "sweeps": ("tests/release/sweeps.py",)}
 # The simulator has a clock of its own, so it can do with the CPU time that those stages leave idle.
 SIMULATIONS = ("--level", "release", "tests/release/sweeps.py", "tests/sim", "--timeout", "14400")

@@ -3,10 +3,10 @@
 import pytest
 
 from tests.e2e.distance import Distance
+from tests.e2e.failover.rig import needs_network
 from tests.e2e.network import Network
 from tests.e2e.server import ROOT, eventually
 from tests.e2e.test_advice import at, run, topology
-from tests.e2e.test_unnoticed_failover import needs_network
 from tests.upgrade.releases import BEFORE_VERSION_4, InstalledCluster
 
 pytestmark = [pytest.mark.long, needs_network]

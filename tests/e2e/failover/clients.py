@@ -7,17 +7,19 @@ pause. The programs keep their default retries, so a command that they repeat sh
 import json
 import subprocess
 import time
+from contextlib import contextmanager
 
 import pytest
 import redis
 
 from tests.e2e.conftest import tool
-from tests.e2e.counters import Counters
+from tests.e2e.counters import STEPS as SIMPLE_STEPS
+from tests.e2e.counters import UNHARMED, Counters
 from tests.e2e.failover.rig import PATIENCE_S, new_name
 from tests.e2e.failover.steps import STEPS, StepCounter, Wrong, expect
 from tests.e2e.test_node_clients import FOLDER
 
-INTERVAL_S = 0.05
+INTERVAL_S, SMALL_INTERVAL_S = 0.05, 0.2
 REQUESTS = 30                  # of one run of a tool
 
 
@@ -127,9 +129,9 @@ def kinds_for(cluster):
 def bystanders(cluster, numbers, *, all_run=False, steps=STEPS):
     """Return Counters with each step at each of these nodes, and with each client program at one of them.
     A cluster client gets a key whose master is among them; redis-benchmark is one only if `all_run`."""
-    counters = Counters([], "")
+    counters, interval_s = Counters([], ""), cluster.size(SMALL_INTERVAL_S, INTERVAL_S)
     for number in numbers:
-        counters += [StepCounter(cluster[number].client(protocol=3), new_name(), step, INTERVAL_S)
+        counters += [StepCounter(cluster[number].client(protocol=3), new_name(), step, interval_s)
                      for step in steps]
     kinds = kinds_for(cluster) + (RedisBenchmarkCluster,) * (all_run and not cluster.is_whole)
     for place, kind in enumerate(kinds):
@@ -137,8 +139,23 @@ def bystanders(cluster, numbers, *, all_run=False, steps=STEPS):
         while kind in ROUTING and cluster.ranked(key)[0] not in numbers:
             key = new_name()
         counters.append(StepCounter(kind(cluster[numbers[place % len(numbers)]]), key, counting(kind),
-                                    INTERVAL_S))
+                                    interval_s))
     return counters
+
+
+@contextmanager
+def unnoticed(cluster, numbers, **options):
+    """Bystanders at these nodes come to no harm. At the small size they only count, with redis-py."""
+    if cluster.is_full:
+        counters = bystanders(cluster, numbers, **options)
+    else:
+        clients = [cluster[number].client() for number in numbers for _ in SIMPLE_STEPS]
+        counters = Counters(clients, new_name(), tuple(SIMPLE_STEPS), SMALL_INTERVAL_S)
+    with counters:
+        go_on(counters)
+        yield counters
+        go_on(counters)
+    assert counters.harm() == UNHARMED, cluster.logs
 
 
 def counting(kind):

@@ -1,63 +1,106 @@
-"""Three nodes with every directive at its default, and what the tests ask them about leaders."""
+"""Three nodes in one of two sizes, and what the tests ask them about leaders.
 
+    full     every directive has its default, and all client programs work meanwhile. That keeps two cores
+             busy, so these cases are `long`, and run one at a time
+    small    few partitions, keys and bystanders. CI runs a sample of the cases beside other tests
+"""
+
+import contextlib
 import itertools
 
 import pytest
 import redis
 
-from tests.e2e.cluster import SECRET, Cluster, accepted, texts
-from tests.e2e.network import why_not
+from tests.e2e.cluster import SECRET, SMALL, accepted
+from tests.e2e.network import Network, why_not
+from tests.e2e.sentinel.rig import SentinelCluster
 from tests.e2e.server import Node, eventually
-from tests.e2e.test_busy import WORK, cpu_seconds
+from tests.e2e.two_servers import free_port
 
 needs_network = pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
 NUMBERS = itertools.count()
 PATIENCE_S = 120
-TRIAL_ROUNDS = 20_000_000
+SMALL_OPTIONS = (*SMALL, "--cluster-partitions", "16", "--leader-affinity-rate", "0")
+CUTS = {
+    "cut": lambda cluster, victim, other: cluster.network.isolate(victim),
+    "mute": lambda cluster, victim, other: cluster.network.cut([victim], range(3), both_ways=False),
+    "one-link": lambda cluster, victim, other: cluster.network.cut([victim], [other]),
+}
+FAULTS = CUTS | {
+    "kill": lambda cluster, victim, other: cluster.kill(victim),
+    "stop": lambda cluster, victim, other: cluster[victim].stop(),
+    "freeze": lambda cluster, victim, other: cluster.freeze(victim),
+}
+
+
+def scenario(*in_ci, kinds=("whole", "spread"), **values):
+    """Run a test at full size for each kind of database, with each combination of its arguments' `values`.
+    The cases `in_ci`, such as ("whole", "kill"), also run at the small size."""
+    def case(size, kind, *arguments):
+        marks = [pytest.mark.long, pytest.mark.timeout(900)] if size == "full" else []
+        marks += [needs_network for argument in arguments if argument in CUTS]
+        name = "-".join(map(str, (size, kind, *arguments)))
+        return pytest.param((kind, size), *arguments, marks=marks, id=name)
+
+    cases = [case("small", *each) for each in in_ci]
+    cases += [case("full", *each) for each in itertools.product(kinds, *values.values())]
+    return pytest.mark.parametrize(["cluster", *values], cases, indirect=["cluster"])
+
+
+@contextlib.contextmanager
+def running(folder, kind, size, *options, nodes=3, **layout):
+    with contextlib.ExitStack() as stack:
+        network = None if why_not() else stack.enter_context(Network(nodes))
+        cluster = stack.enter_context(
+            FailoverCluster(folder, kind, size, *options, nodes=nodes, network=network, **layout))
+        cluster.recover()
+        yield cluster
+        assert not any("Traceback" in node.log for node in cluster.nodes), cluster.logs
 
 
 def new_name():
     return f"name{next(NUMBERS)}"
 
 
-class DefaultCluster(Cluster):
+class FailoverCluster(SentinelCluster):
     """Clients use database 0, which is whole with `cluster-standalone yes` and spread without."""
 
-    def __init__(self, folder, *, is_whole, network):
-        self.is_whole = is_whole
-        mode = "--cluster-standalone" if is_whole else "--cluster-enabled"
-        super().__init__(folder, mode, "yes", network=network)
+    def __init__(self, folder, kind, size, *options, has_sentinels=False, **layout):
+        self.is_whole, self.is_full, self.has_sentinels = kind == "whole", size == "full", has_sentinels
+        options += self.size(SMALL_OPTIONS, ()) + ("--cluster-standalone", "yes") * self.is_whole
+        super().__init__(folder, *options, **layout)
 
     def make_node(self, place, number, options):
-        options = (*options, "--cluster-enabled", "yes", "--node-server", f"server-{number}",
-                   "--cluster-secret", SECRET)
+        sentinel_port = free_port()
+        options += ("--cluster-enabled", "yes", "--node-server", f"server-{number}",
+                    "--cluster-secret", SECRET)
+        if self.has_sentinels:
+            options += ("--sentinel-port", str(sentinel_port))
+        if self.dcs is not None:
+            options += ("--node-dc", self.dcs[number])
         if self.network is None:
             node = Node(place, *options)
         else:
             host = self.network.address(number)
             node = Node(place, *options, "--bind", host, "--protected-mode", "no", host=host,
                         inside=self.network.inside(number))
-        node.seed = f"{node.host}:{node.port + 10_000}"
+        node.seed, node.sentinel_port = f"{node.host}:{node.port + 10_000}", sentinel_port
         return node
 
-    def is_settled(self, client, state):
-        """A standalone cluster refuses the CLUSTER command."""
-        if not self.is_whole:
-            return super().is_settled(client, state)
-        try:
-            rows = map(texts, client.execute_command("KV.NODES"))
-            reached = {row["address"] for row in rows if row["connected"] == "yes" and row["state"] == "up"}
-            return client.info("cluster")["cluster_state"] == state and (
-                reached >= {address_of(node) for node in self.running()})
-        except redis.RedisError:
-            return False
+    def size(self, small, full):
+        return full if self.is_full else small
 
-    def ranked(self, key):
-        """Return the numbers of a key's replicas, that of its preferred leader first."""
-        with self.running()[0].client() as client:
-            where = texts(client.execute_command("KV.WHERE", key))
-        addresses = [address_of(node) for node in self.nodes]
-        return [addresses.index(texts(replica)["address"]) for replica in where["replicas"]]
+    def configure(self, *settings):
+        for client in self.clients():
+            client.config_set(*settings)
+
+    def allow_for_other_tests(self):
+        """At the small size, give commands more time than a machine that is busy with those may take."""
+        if not self.is_full:
+            self.configure("write-request-timeout", 10_000, "read-request-timeout", 10_000)
+
+    def strike(self, fault, victim, other=None):
+        FAULTS[fault](self, victim, other)
 
     def info(self, number):
         with self[number].client() as client:
@@ -81,15 +124,6 @@ class DefaultCluster(Cluster):
         """Wait until all nodes have this map. A node that was declared down gets its slots back later."""
         eventually(lambda: all(self.slots(number) == slots for number in range(len(self))), PATIENCE_S)
 
-    def rounds_for(self, seconds):
-        """Return the argument with which the script WORK takes so much CPU time. On a loaded machine it may
-        last much longer, so nobody gets BUSY from now on."""
-        for client in self.clients():
-            client.config_set("busy-reply-threshold", 0)
-        before_s = cpu_seconds(self)
-        self[0].client().eval(WORK, 1, "trial", TRIAL_ROUNDS)
-        return int(seconds * TRIAL_ROUNDS / (cpu_seconds(self) - before_s))
-
     def recover(self):
         """Undo all faults, and wait until no replica is behind."""
         if self.network is not None:
@@ -98,7 +132,3 @@ class DefaultCluster(Cluster):
         eventually(lambda: accepted(lambda: self.catch_up() is None), PATIENCE_S)
         for number in range(len(self)):
             eventually(lambda number=number: not self.info(number)["partitions_behind"], PATIENCE_S)
-
-
-def address_of(node):
-    return f"{node.host}:{node.port}"

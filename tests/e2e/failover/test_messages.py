@@ -6,15 +6,9 @@ tests/resp_kv/messages/test_messages_of_a_failed_leader.py has the same with a f
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-import pytest
-
+from tests.e2e.failover.rig import new_name, scenario
 from tests.e2e.server import eventually
-from tests.e2e.test_returning_nodes import whole_row
-from tests.e2e.test_unnoticed_failover import DATABASES, FAULTS, NAMES, cluster, nodes, ranked
 
-__all__ = ["cluster", "nodes"]
-
-pytestmark = pytest.mark.slow
 SCRIPT = "redis.call('INCR', KEYS[1]) return redis.call('PUBLISH', KEYS[1], ARGV[1])"
 PUBLISHERS, ROUNDS = 24, 20
 
@@ -43,29 +37,22 @@ def go_on(sent, publishers):
                or all(len(one) >= goal for one, goal in zip(sent, goals, strict=True)), 60)
 
 
-def sees_one_behind(node):
-    return node.client().info("cluster")["partitions_behind"] or (
-        b"behind" in whole_row(node)["standing"].values())
-
-
-@DATABASES
-@pytest.mark.parametrize("fault", ["kill", "freeze"])
-def test_every_message_arrives_once_and_in_its_order(cluster, database, fault):
-    name, stop, sent = next(NAMES), threading.Event(), [[] for _ in range(PUBLISHERS)]
-    victim, *others = ranked(cluster, database, name)
-    # The victim of the test before takes the lead back when it has caught up, which is a handover too.
-    eventually(lambda: not any(map(sees_one_behind, cluster.nodes)))
+@scenario(("whole", "freeze"), ("spread", "kill"), fault=("kill", "freeze"))
+def test_every_message_arrives_once_and_in_its_order(cluster, fault):
+    name, stop, sent = new_name(), threading.Event(), [[] for _ in range(PUBLISHERS)]
+    victim, *others = cluster.ranked(name)
+    cluster.configure("leader-affinity-rate", 0)       # or the lead would move, which is a handover too
     subscribers = [cluster[number].client().pubsub() for number in others]
     for subscriber in subscribers:
         subscriber.subscribe(name)
         assert subscriber.get_message(timeout=30)["type"] == "subscribe"
     with ThreadPoolExecutor(PUBLISHERS + len(subscribers)) as pool:
         listeners = [pool.submit(listen, subscriber) for subscriber in subscribers]
-        publishers = [pool.submit(publish, cluster[others[number % 2]].client(db=database), name, number,
+        publishers = [pool.submit(publish, cluster[others[number % 2]].client(), name, number,
                                   sent[number], stop) for number in range(PUBLISHERS)]
         try:
             go_on(sent, publishers)
-            FAULTS[fault](cluster, victim)
+            cluster.strike(fault, victim)
             go_on(sent, publishers)
             counts = [len(one) for one in sent]        # the order is not kept across a later handover
             cluster.thaw(victim)           # it now sends what it had committed

@@ -8,8 +8,11 @@
 
 `make test` shall take no longer than a first build, so breadth belongs to CI. A test that computes for
 seconds is marked `slow`, and where each case is costly (SAMPLED), so are all but the first case of a test.
+Of a matrix that is marked `sampled`, CI keeps the cases that `is_in_sample` chooses.
 """
 
+from collections import Counter
+from itertools import product
 from pathlib import Path
 
 TESTS = Path(__file__).parent
@@ -81,17 +84,34 @@ ENTRIES = {REAL_PROCESSES + entry for entries in MISSION.values() for entry in e
 
 
 class Sampling:
-    """A pytest plugin that leaves one case of each test in SAMPLED to the quick level."""
+    """A pytest plugin that leaves one case of each test in SAMPLED to the quick level, and a sample of each
+    matrix that is marked `sampled` to CI."""
 
     def __init__(self):
-        self.functions = set()
+        self.functions, self.cases = set(), Counter()
 
     def pytest_itemcollected(self, item):
+        function = item.parent.nodeid, item.name.partition("[")[0]
+        if item.get_closest_marker("sampled"):
+            sizes = [len(mark.args[1]) for mark in item.iter_markers("parametrize")]
+            if not is_in_sample(self.cases[function], sizes):
+                item.add_marker("long")
+            self.cases[function] += 1
         if item.path.relative_to(TESTS).as_posix().startswith(SAMPLED) and level_of(item) == "quick":
-            function = item.parent.nodeid, item.originalname
             if function in self.functions:
                 item.add_marker("slow")
             self.functions.add(function)
+
+
+def is_in_sample(number, sizes):
+    """Return whether the sample of a matrix has its case of this number. It has each value of the longest
+    dimension, and each combination of the others. The matrix repeats for each parameter of a fixture."""
+    cases, longest = list(product(*map(range, sizes))), sizes.index(max(sizes))
+    others = list(cases[number % len(cases)])
+    value = others.pop(longest)
+    combinations = list(product(*map(range, sizes[:longest] + sizes[longest + 1:])))
+    period = min(sizes[longest], len(combinations))
+    return value % period == combinations.index(tuple(others)) % period
 
 
 def level_of(item):

@@ -15,7 +15,6 @@ from typing import NamedTuple
 import pytest
 
 from cluster.bus.wire import split_frame
-from cluster.placement.databases import numbers_of
 from cluster.repair.watermarks import note_lost_disk
 from cluster.topology.changes import following_of
 from tests.resp_kv import replicated
@@ -234,8 +233,6 @@ class FaultyNodes(Replicated):
 @pytest.fixture
 def nodes(tmp_path):
     """Three nodes on which database 1 is whole."""
-    made = FaultyNodes(tmp_path)
-    for node in made:
-        node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
+    made = FaultyNodes(tmp_path).use_whole_database()
     yield made
     made.close()

@@ -11,6 +11,7 @@ import hiredis
 import pytest
 
 from cluster.bus.wire import split_frame
+from cluster.placement.databases import numbers_of
 from resp_kv.dispatch.connection import Connection
 from resp_kv.member.member import LocalMember
 from resp_kv.node.host import Timer
@@ -116,6 +117,12 @@ class Replicated(plain.Nodes):
         self.run()
         self.delivered.clear()
         self.clients = [Client(self, node) for node in self.nodes]
+
+    def use_whole_database(self, partitions=1):
+        """Make database 1 whole, and return the nodes."""
+        for node in self.nodes:
+            node.rig.node.keyspaces[1].database = numbers_of([1], partitions)[1]
+        return self
 
     def new_client(self, number):
         return Client(self, self.nodes[number])

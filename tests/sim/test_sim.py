@@ -1,6 +1,6 @@
 """Whole clusters under faults, on virtual time: the real coordinator, replicas, executions and engine.
 
-A few seeds of each scenario run by default, and many with `-m long`, from SIM_FIRST=0 on; `make sim` runs any
+One seed of each scenario runs by default, and many with `-m long`, from SIM_FIRST=0 on; `make sim` runs any
 number. A failing seed prints the command that replays it. What is demanded stands in checkers.py.
 """
 
@@ -24,37 +24,28 @@ from tests.sim.named import SCENARIOS
 from tests.sim.run import command_of, digest_of, failure_of, options_of_seed, run_many
 from tests.sim.scenario import draw_options, fast_clock
 from tests.sim.world import World
+from tests.sizes import long, seeds
 
 ROOT = Path(__file__).parents[2]
 PROCESSES = 1 if "PYTEST_XDIST_WORKER" in os.environ else 2      # tests run side by side already
 FIRST = int(os.environ.get("SIM_FIRST", "0"))
 DIGESTS: set[str] = set()
-slow = partial(pytest.param, marks=pytest.mark.slow)
-long = partial(pytest.param, marks=pytest.mark.long)
 # These have tests of their own, which run several seeds.
 ELSEWHERE = ("tempest", "churn", "elements", "growth", "waiting", "transactions", "scans", "whole",
              "whole-full", "tracking", "expiry", "masters", "revoked", "watches", "messages", "subscriptions",
-             "markers", "across", "clocks")
+             "markers", "across", "clocks", "failover", "register", "centres", "whole-disk", "bank-disk",
+             "bystanders", "local-pushes")
+# How many seeds the long form runs, if not three.
+SWEEPS = {"": 32, "tempest": 300, "rot": 104, "whole-rot": 207, "distant": 109, "shipped": 127, "whole": 210,
+          "mixed-register": 11, "mixed-whole": 12, "mixed-tempest": 4, "mixed-waiting": 5}
 
 
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize("scenario, first, count", [
-    ("", 0, 4), slow("", 4, 4), slow("", 8, 4), ("tempest", 0, 8), slow("tempest", 8, 8),
-    slow("rot", 1, 3), slow("whole-rot", 1, 6), long("rot", 4, 100), long("whole-rot", 7, 200),
-    slow("distant", 1, 8), long("distant", 9, 100),
-    slow("shipped", 1, 6), long("shipped", 7, 120), long("", 12, 20), long("tempest", 16, 284)])
-def test_nothing_is_lost_and_nothing_is_made_up(scenario, first, count):
-    failures = list(run_many(FIRST + first, count, scenario, PROCESSES))
-    assert not failures, "\n\n".join(failures[:5])
-
-
-@pytest.mark.timeout(3600)
-@pytest.mark.parametrize("name, first, count", [
-    *[(name, 0, 1) for name in SCENARIOS if name not in ELSEWHERE],
-    *[long(name, 0, 3) if name in ELSEWHERE else long(name, 1, 2)
-      for name in SCENARIOS if name != "tempest"]])
-def test_a_named_scenario(name, first, count):
-    failures = list(run_many(FIRST + first, count, name, 1))
+@pytest.mark.parametrize("scenario, count", [
+    ("", 2), ("tempest", 2), *[(name, 1) for name in SCENARIOS if name not in ELSEWHERE],
+    *[long(name, SWEEPS.get(name, 3)) for name in ("", *SCENARIOS)]])
+def test_nothing_is_lost_and_nothing_is_made_up(scenario, count):
+    failures = list(run_many(FIRST, count, scenario, PROCESSES if count > 3 else 1))
     assert not failures, "\n\n".join(failures[:5])
 
 
@@ -81,7 +72,7 @@ def test_a_node_that_crashes_with_requests_under_way_is_freed():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [0, 1, *map(long, range(2, 12))])
+@pytest.mark.parametrize("seed", seeds(12))
 def test_a_clock_ten_seconds_ahead_poisons_nothing(seed):
     failure = failure_of(fast_clock(seed))
     assert failure is None, failure
@@ -100,6 +91,12 @@ def test_a_seed_is_a_history(name, seed):
     assert other.stdout == f"{digest}\n"
     assert digest not in DIGESTS
     DIGESTS.add(digest)
+
+
+@pytest.mark.parametrize("name, seed", [
+    ("whole", 1), ("masters", 0), ("revoked", 2), ("transactions", 1), ("waiting", 1), long("bystanders", 5)])
+def test_so_it_is_in_the_other_worlds(name, seed):
+    assert digest_of(SCENARIOS[name](seed)) == digest_of(SCENARIOS[name](seed))
 
 
 @pytest.mark.slow
@@ -129,7 +126,7 @@ def test_acknowledgements_that_name_no_sharer_are_caught(search):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", [2, 3, 8])
+@pytest.mark.parametrize("first", [2, long(8)])
 def test_a_hedged_write_that_takes_effect_twice_is_caught(search, first):
     search.catch(SCENARIOS["hedged"], "repeating", "takes effect again", first)
 

@@ -1,4 +1,4 @@
-"""Runs in which the cluster version is raised. test_sim.py runs the first seed of each such scenario."""
+"""Runs in which the cluster version is raised. test_sim.py runs those among faults."""
 
 from collections import Counter
 
@@ -29,11 +29,3 @@ def test_a_failing_seed_would_be_replayed_with_its_upgrade():
     options = SCENARIOS["mixed-whole"](5)
     assert "--seed 5 --scenario whole" in command_of(options)
     assert f"--upgrade-from {options.first_version}" in command_of(options)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("name, count", [("mixed-register", 10), ("mixed-whole", 11), ("mixed-tempest", 3),
-                                         ("mixed-waiting", 4)])
-def test_an_upgrade_among_faults_breaks_no_promise(name, count):
-    failures = list(run_many(1, count, name, 1))
-    assert not failures, "\n\n".join(failures)

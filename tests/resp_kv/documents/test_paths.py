@@ -10,6 +10,7 @@ from resp_kv.documents.paths import path_of
 from resp_kv.documents.splices import changed
 from resp_kv.documents.text import canonical, printed
 from resp_kv.documents.values import Budget, formatted, root_of
+from tests.sizes import seeds
 
 SHOP = {
     "bikes": [{"id": 1, "model": "Ada", "price": 9.5, "tags": ["red", "kids"], "sold": False},
@@ -85,7 +86,7 @@ def places_in(value):
         yield from places_in(value[step])
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5, in_ci=2))
 def test_splicing_agrees_with_the_parsed_document(seed):
     chance = random.Random(seed)
     for _ in range(200):

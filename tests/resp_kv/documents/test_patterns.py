@@ -9,6 +9,7 @@ from resp_kv.documents.patterns.searching import finds
 from resp_kv.documents.text import printed
 from resp_kv.documents.values import Budget
 from resp_kv.errors import CommandError
+from tests.sizes import seeds
 
 LETTERS = "aabbAkK\u212asſßéÉëИиσςΣ中😀1٣²_‿\u0301\u200dⒶ  \u00a0\u2003\x0b\x1c\n\r-]&#."
 SETS = [*r". \w \W \d \D \s \S \pL \p{Lu} \P{Ll} \p{Greek} \p{Emoji} \x61 \u00e9 \x{3c3} \n \. \#".split(),
@@ -42,7 +43,7 @@ def drawn_signs(chance):
     return chance.choice(["", "(?x)"]) + chance.choice([signs, f"[{signs}]"])
 
 
-@pytest.mark.parametrize("seed", [0, *[pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 20)]])
+@pytest.mark.parametrize("seed", seeds(20))
 @pytest.mark.parametrize(("draw", "letters", "count"), [
     (drawn_pattern, LETTERS, 300), (drawn_signs, "[]^-&~ab \n#,12:A", 1500)], ids=["patterns", "signs"])
 def test_drawn_patterns_agree_with_the_crate(draw, letters, count, seed):

@@ -19,6 +19,7 @@ from resp_kv.documents.splices import changed
 from resp_kv.documents.text import printed
 from resp_kv.documents.values import DEPTH_MAX, Budget, array_of, root_of
 from resp_kv.errors import CommandError
+from tests.sizes import seeds
 
 NAMES = ["a", "a", "b", "b", "ab", "é", "", '"', "\\", "😀", '"a":[{', "==1]", "]" * 20 + '\\"\\\\']
 STRINGS = [*NAMES, "a ", "a!", "a\n", "a#", "\0", "\x7f", "\uffff", "'", "1"]
@@ -151,7 +152,7 @@ def without_new(value):
     return [without_new(one) for one in value if one != "new"] if isinstance(value, list) else value
 
 
-@pytest.mark.parametrize("seed", [0, *[pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 20)]])
+@pytest.mark.parametrize("seed", seeds(20))
 def test_drawn_paths_in_drawn_documents(seed):
     chance = random.Random(seed)
     cases = [(printed([drawn_value(chance, 3), drawn_value(chance, 2)]), "$" + drawn_segments(chance, 2, 1))

@@ -14,6 +14,7 @@ def assert_covers_the_write(nodes, database, context):
     assert nodes.ask(0, select, "KV.GET k LEVEL ALL")[1] == [b"next"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", ["ONE", "QUORUM", "ALL", "SERIAL"])
 @pytest.mark.parametrize(("database", "through"), list(product([0, 1], range(3))))
 def test_it_is_the_context_that_a_read_gives(nodes, database, through, level):
@@ -56,6 +57,7 @@ def test_a_pipeline_keeps_its_order_across_levels(nodes, database):
     assert [values for _, values in replies[3::4]] == [[b"%d" % number] for number in range(1, 6)]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", ["ONE", "QUORUM", "ALL", "SERIAL"])
 @pytest.mark.parametrize("through", [0, 1])
 @pytest.mark.parametrize("database", [0, 1])
@@ -71,6 +73,7 @@ def test_kv_get_counts_its_hits_and_misses(nodes, database, through, level):
     assert counts() == (hits + 1, misses + 2)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("command", ["KV.GET k LEVEL 4", "KV.SET k v LEVEL 4", "KV.DEL k W 4"])
 @pytest.mark.parametrize("through", [0, 1])
 @pytest.mark.parametrize("database", [0, 1])

@@ -17,6 +17,7 @@ def freeze(nodes, database, frozen):
     nodes.lose_frames(lambda frame: frozen in (frame.source, frame.target))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("limit", ["TIMEOUT 200", ""])
 @pytest.mark.parametrize("command", [*READS, *WRITES], ids=lambda words: str(words)[:20])
 @pytest.mark.parametrize(("through", "frozen"), [(0, 2), (1, 2)])

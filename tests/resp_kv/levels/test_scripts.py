@@ -15,6 +15,7 @@ def call(nodes, through, database, levels, *words):
                      ("EVAL", SCRIPT, 1, "k", *words))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("levels", "command", "is_met"), [
     ("WRITE QUORUM", "KV.SET k v LEVEL ALL", False), ("WRITE QUORUM", "KV.DEL k W 3", False),
     ("READ QUORUM", "KV.GET k LEVEL ALL", False), ("READ ONE WRITE ONE", "KV.GET k LEVEL QUORUM", False),
@@ -51,6 +52,7 @@ def test_no_command_without_keys_meets_an_internal_error_or_changes_the_connecti
     assert client.connection.choices is None and not client.connection.readonly
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("levels", ["READ ALL", "READ ONE WRITE ONE", "WRITE ONE", "READ SERIAL"])
 @pytest.mark.parametrize("command", ["DBSIZE", "KEYS *", "SCAN 0", "RANDOMKEY"])
 @pytest.mark.parametrize("through", [0, 1])

@@ -1,7 +1,7 @@
 """The whole command table at each level, with three, two and one node, against the rule (rule.py).
 
-CI runs each command at each pair of levels in each situation, in one of its forms. The forms take turns, so
-each form of a command meets every pair and every situation. `-m long` runs all forms in every case.
+CI runs each command at each pair of levels with three, two and one node, in one of its forms. The forms and
+the situations with as many nodes take turns. `-m long` runs all forms in every case.
 """
 
 from itertools import count, cycle, product
@@ -15,6 +15,7 @@ from tests.resp_kv.levels.examples import CONTENTS, EXAMPLES, LIBRARY, SCRIPT, W
 from tests.resp_kv.levels.rule import FORMS, OTHER_SCRIPTS, REPLICAS, unmet_levels
 from tests.resp_kv.replicated import parsed
 from tests.resp_kv.rig import ReplyError
+from tests.sizes import slow
 
 DATABASES = {"spread": (0, 3), "whole": (1, 2)}            # the one that is used, and one for MOVE
 USUAL = ("ONE", "QUORUM", "ALL")
@@ -134,12 +135,12 @@ def check_trials(nodes, kind, trials, read, write, running, through):
 
 
 def cases():
-    assert min(len(PAIRS), len(SITUATIONS)) >= len(FORMS), "some form would never have its turn"
-    for (row, pair), (column, situation) in product(enumerate(PAIRS), enumerate(SITUATIONS)):
+    for (row, pair), situation in product(enumerate(PAIRS), SITUATIONS):
         case, name = (*pair, *situation), f"{'/'.join(pair)} at {situation[1]} of {situation[0]}"
         yield pytest.param(*case, None, id=name, marks=() if case in QUICK else pytest.mark.long)
-        if case not in QUICK:
-            yield pytest.param(*case, row + column, id=f"{name}, one form", marks=pytest.mark.slow)
+        alike = [other for other in SITUATIONS if len(other[0]) == len(situation[0])]
+        if case not in QUICK and situation == alike[row % len(alike)]:
+            yield slow(*case, row + len(situation[0]), id=f"{name}, one form")
 
 
 @pytest.mark.parametrize(("read", "write", "running", "through", "turn"), list(cases()))
@@ -150,6 +151,7 @@ def test_each_command_follows_the_rule(nodes, kind, read, write, running, throug
     check_trials(nodes, kind, trials, read, write, running, through)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("read", "write"), [("QUORUM", "ONE"), ("ONE", "ALL"), ("ALL", "QUORUM")])
 @pytest.mark.parametrize("running", [(0, 1), (1,)])
 @pytest.mark.parametrize("kind", DATABASES)
@@ -160,6 +162,7 @@ def test_the_other_ways_to_run_a_script_follow_it_too(nodes, kind, running, read
     check_trials(nodes, kind, trials, read, write, running, 1)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("usual", ["ONE", "ALL", "SERIAL"])
 @pytest.mark.parametrize(("running", "through"), SITUATIONS)
 @pytest.mark.parametrize("kind", DATABASES)
@@ -186,6 +189,7 @@ def test_a_level_in_a_command_beats_both_of_its_connection(nodes, kind, running,
                 assert f"{'read' if is_read else 'write'} level {name}" in errors[0], (words, client, errors)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("command", ["GET key", "INCR key", "DEL key", "SET key 2 NX"])
 @pytest.mark.parametrize("through", [0, 1])
 @pytest.mark.parametrize("kind", DATABASES)

@@ -8,6 +8,7 @@ from tests.resp_kv.messages.relayed import nodes
 from tests.resp_kv.messages.test_monitor_on_a_cluster import shown
 from tests.resp_kv.replicated import parsed
 from tests.resp_kv.rig import encode, rig
+from tests.sizes import seeds
 
 __all__ = ["nodes", "rig"]
 
@@ -38,8 +39,7 @@ def invalidated(text):
     return sorted(key for keys in pushes for key in keys or [b"*"])
 
 
-@pytest.mark.parametrize("seed", [
-    0, 1, *[pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 20)]])
+@pytest.mark.parametrize("seed", seeds(20, in_ci=2))
 def test_listeners_hear_the_same(nodes, rig, seed):
     chance = random.Random(seed)
     pairs = [(nodes.new_client(chance.randrange(3)), rig.new_client()) for _ in MODES]

@@ -3,7 +3,6 @@
 import pytest
 
 from cluster.bus.wire import BadFrame
-from cluster.placement.databases import numbers_of
 from cluster.placement.keys import slot_of
 from cluster.placement.partitions import partition_of
 from resp_kv.messages.channels import BUNDLE_KIND, COPY_KIND
@@ -34,8 +33,7 @@ class Listening(FaultyNodes):
 
     def __init__(self, folder, count=4, replicas=range(3), partitions=1):
         super().__init__(folder, count, replicas)
-        for node in self.nodes:
-            node.rig.node.keyspaces[1].database = numbers_of([1], partitions)[1]
+        self.use_whole_database(partitions)
         self.listeners = [self.new_client(number) for number in range(count)]
         for listener in self.listeners:
             assert len(listener.pipeline("SUBSCRIBE c __keyevent@1__:incrby", "SSUBSCRIBE s")) == 3
@@ -167,6 +165,7 @@ def test_a_client_gets_no_reply_if_its_messages_were_too_long_to_be_kept(nodes, 
     assert nodes.heard()[1:] == [[b"x" * size] * is_kept] * 3
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("moment", MOMENTS)
 @pytest.mark.parametrize("asked", [1, 2])
 def test_a_batch_that_spans_partitions_publishes_once(tmp_path, moment, asked):

@@ -8,6 +8,7 @@ import pytest
 
 from engine.files.disk_faulty import FaultyDisk
 from tests.resp_kv.rig import ReplyError, Rig, encode
+from tests.sizes import seeds
 
 RUN_ALL = """local at, replies = 1, {}
 while at <= #ARGV do
@@ -269,7 +270,7 @@ def comparable(reply):
     return str(reply) if isinstance(reply, ReplyError) else reply
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", seeds(6))
 def test_a_transaction_does_what_its_commands_do_one_by_one(tmp_path, seed):
     """Odd seeds spill. Every fourth transaction is refused at its end, and the other node never sees it."""
     node, plain = Disk(tmp_path / "a", **LARGE, **SMALL_MEMORY), Rig(tmp_path / "b", **LARGE)

@@ -14,6 +14,7 @@ from tests.resp_kv.replicated import Replicated
 from tests.resp_kv.rig import Rig
 from tests.sim.elements.growth import tiny_pages
 from tests.sim.search import reaching
+from tests.sizes import seeds
 
 KEYS, NAMES = ("{a}1", "{a}2"), 16
 # K and O: the two keys; N: a number; ID: a growing one; SOME, PAIRS, ALL: several numbers.
@@ -32,7 +33,7 @@ EVENTS = {"repair": 2, "purge": 1, "wait": 3, "forget": 14}
 FAILURES = {"lose 0": 8, "lose 1": 5, "lose 2": 5, "heal": 4}
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(4, in_ci=2))
 def test_any_history(tmp_path, seed):
     assert difference(tmp_path, history(seed, EVENTS)) is None
 

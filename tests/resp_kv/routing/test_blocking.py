@@ -15,6 +15,7 @@ from tests.resp_kv.large import repair
 from tests.resp_kv.replicated import Replicated, nodes, parsed
 from tests.resp_kv.rig import ReplyError
 from tests.resp_kv.routing.test_two_sides import cut
+from tests.sizes import seeds
 
 __all__ = ["nodes"]
 NUMBERS = range(3)
@@ -36,6 +37,7 @@ def heard(client):
 
 # -- one client -----------------------------------------------------------------------------------
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("number", NUMBERS)
 @pytest.mark.parametrize(("waits", "gives", "gets", "leaves"), [
     ("BLPOP q 0", "RPUSH q 1 2", [b"q", b"1"], 1),
@@ -186,7 +188,7 @@ def test_streams_of_many_slots(spread):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_every_element_reaches_one_client(spread, seed):
     rng = random.Random(seed)
     names = [b"a", b"b", b"c"]

@@ -16,6 +16,7 @@ def blocked(nodes, number, command):
     return client, users
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("number", "rule"), [(0, b"resetkeys"), (1, b"-@blocking")])
 @pytest.mark.parametrize(("waits", "gives", "counts"), [
     *[(waits, "RPUSH {k}q 1", "LLEN {k}q") for waits in (

@@ -6,6 +6,7 @@ import pytest
 
 from tests.resp_kv.replicated import nodes
 from tests.resp_kv.rig import ReplyError
+from tests.sizes import seeds
 
 __all__ = ["nodes"]
 KINDS = {"HSET h f v": "h", "SADD s a": "s", "ZADD z 1 a": "z", "RPUSH l a": "l", "XADD x * f v": "x"}
@@ -115,7 +116,7 @@ def test_both_sides_of_a_cut_are_there_afterwards(nodes):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(25))
+@pytest.mark.parametrize("seed", seeds(25, in_ci=5))
 def test_nothing_is_lost_and_nothing_returns(nodes, seed):
     """Unique members and values: what was added and not removed is there, what was removed is not."""
     rng, alive, gone, doubtful = random.Random(seed), set(), set(), set()

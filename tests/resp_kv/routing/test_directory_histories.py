@@ -67,6 +67,7 @@ def compare(nodes, number):
     return count
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEEDS))
 @pytest.mark.parametrize("kind", TYPES)

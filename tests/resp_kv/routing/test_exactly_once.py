@@ -3,7 +3,6 @@
 import pytest
 
 from cluster.atomic.receipts import RECEIPT_REPLY_BYTES_MAX
-from cluster.placement.databases import numbers_of
 from cluster.placement.keys import slot_of
 from cluster.placement.partitions import partition_of
 from cluster.timing import timers
@@ -28,10 +27,7 @@ MOMENTS = {
 
 
 def made_of(folder, count=4, replicas=range(3), partitions=1):
-    made = FaultyNodes(folder, count, replicas)
-    for node in made:
-        node.rig.node.keyspaces[1].database = numbers_of([1], partitions)[1]
-    return made
+    return FaultyNodes(folder, count, replicas).use_whole_database(partitions)
 
 
 @pytest.fixture

@@ -4,7 +4,6 @@ Node 0 is the leader."""
 import pytest
 
 from cluster.bus.work import CONFINED, NO_WORK
-from cluster.placement.databases import numbers_of
 from cluster.placement.keys import slot_of
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes
 
@@ -14,10 +13,7 @@ COMMANDS = {"counter": ("SET n 1", "INCR n"), "lock": ("DEL n", "SET n 5 NX"),
 
 
 def made_of(folder, count, replicas):
-    made = FaultyNodes(folder, count, range(replicas))
-    for node in made:
-        node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
-    return made
+    return FaultyNodes(folder, count, range(replicas)).use_whole_database()
 
 
 @pytest.fixture
@@ -57,6 +53,7 @@ def shown(nodes, database):
             for number in range(3)}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("asked, database", [(1, 0), (2, 0), (3, 0), (1, 1)])
 @pytest.mark.parametrize("after_ms", [0, 400])
 @pytest.mark.parametrize("name", COMMANDS)

@@ -2,7 +2,6 @@
 
 import pytest
 
-from cluster.placement.databases import numbers_of
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes
 
 LAYOUTS = [("aab", "QUORUM", 1), ("aab", "QUORUM", 2), ("abc", "QUORUM", 1), ("aaabb", "QUORUM", 1),
@@ -13,8 +12,7 @@ LAYOUTS = [("aab", "QUORUM", 1), ("aab", "QUORUM", 2), ("abc", "QUORUM", 1), ("a
 @pytest.fixture
 def nodes(tmp_path, sites):
     made = FaultyNodes(tmp_path, len(sites), range(len(sites)), list(sites))
-    for node in made:
-        node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
+    made.use_whole_database()
     yield made
     made.close()
 
@@ -29,6 +27,7 @@ def let_node_0_lead(nodes, chosen):
         nodes.wait_ms(STEP_MS)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("database", [0, 1])
 @pytest.mark.parametrize("sites, level, asked", LAYOUTS)
 def test_a_set_outlasts_a_command_of_a_leader_that_was_cut_off(nodes, sites, level, asked, database):

@@ -9,6 +9,7 @@ from tests.cluster.topology import changed
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("through", [0, 2])
 @pytest.mark.parametrize("first", [(0, 1, 2), (0,), (1, 2)], ids=["all", "the-leader", "the-sources"])
 @pytest.mark.parametrize("replicas", [(0, 2, 1), (1, 0, 2), (0, 2)])

@@ -49,6 +49,7 @@ def test_on_a_single_node(tmp_path, kind, size):
     node.rig.close()
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [5, 200])
 @pytest.mark.parametrize("kind", TYPES)

@@ -10,6 +10,7 @@ from cluster.placement.keys import stored_key, unit_of
 from tests.resp_kv.large import forget, indexes, items_start, items_there, purge, repair, small
 from tests.resp_kv.replicated import nodes
 from tests.resp_kv.rig import ReplyError
+from tests.sizes import seeds
 
 __all__ = ["nodes", "small"]
 
@@ -181,7 +182,7 @@ def test_both_sides_of_a_cut_add(nodes):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(4))
 def test_any_history_shows_the_same_as_a_dictionary(nodes, seed):
     rng, twin = random.Random(seed), {}
     for step in range(500):
@@ -210,7 +211,7 @@ def test_any_history_shows_the_same_as_a_dictionary(nodes, seed):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(4))
 def test_any_history_of_a_queue(nodes, seed):
     """It grows out of its head while values go at both ends."""
     rng, twin, count = random.Random(seed), [], 0

@@ -64,6 +64,7 @@ def let_time_pass(nodes, draw):
         forget(nodes, draw.randrange(3))
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", WRITES)
 @pytest.mark.parametrize("seed", SEEDS)

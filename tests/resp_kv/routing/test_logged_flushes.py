@@ -98,6 +98,7 @@ def test_a_flush_ends_a_watch_and_a_failed_watch_prevents_a_flush(nodes):
     assert ask(nodes, 0, "GET n") == b"1"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("number", [0, 1, 3])
 @pytest.mark.parametrize("between, runs", [
     (["FLUSHDB"], True), (["FLUSHALL", "SET other 1", ("EVAL", FLUSH_AND_COUNT, 0)], True),

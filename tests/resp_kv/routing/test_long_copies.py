@@ -42,6 +42,7 @@ def begin_rename(nodes, portions):
     return client
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", FILLS)
 @pytest.mark.parametrize("before", [(), ("SET", "text"), ("SADD", *range(1000, 1200)), ("SADD", "few")])
 def test_the_target_is_replaced_on_all_replicas(nodes, monkeypatch, name, before):

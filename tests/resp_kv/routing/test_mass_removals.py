@@ -54,6 +54,7 @@ HALVES = {
     "everything": (CASES["list"][0], "LPOP k 600", "RPUSH k 700", ["LRANGE k 0 -1"])}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_transaction", [False, True])
 @pytest.mark.parametrize("kind", HALVES)
 def test_more_removals_than_an_entry_holds(nodes, tmp_path, monkeypatch, kind, is_transaction):

@@ -21,6 +21,7 @@ def write_past_node_2(nodes, command):
     nodes.lose_frames()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", MAJORITIES)
 @pytest.mark.parametrize("missed, sibling", [("SET k 1", b"1"), ("DEL k", None), ("INCR k", b"1"),
                                              (("KV.SET", "k", 1, "CONTEXT", ""), b"1")])

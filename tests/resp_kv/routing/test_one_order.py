@@ -29,6 +29,7 @@ def client_at(nodes, number):
     return client
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("through", range(4))
 @pytest.mark.parametrize("first", ["HSET h f 1", "SET h 1", "SORT l ALPHA STORE h", "COPY l h", "KV.SET h 1"])
 def test_no_write_of_a_pipeline_shows_before_an_earlier_one(nodes, through, first):

@@ -79,6 +79,7 @@ def passed_when_cold(nodes, work):
     return count_passed(work)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("history", [deleted, shrunk, churned])
 @pytest.mark.parametrize("kind", TYPES)
 def test_with_a_replica_down(nodes, kind, history):

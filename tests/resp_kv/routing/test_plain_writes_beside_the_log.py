@@ -70,6 +70,7 @@ def check_overtaken_set(nodes, asked, first, *commands):
     assert shown(nodes) == {b"50"}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("asked", [1, 3])
 @pytest.mark.parametrize("first, command", [("SET n 1", "INCR n"), ("DEL n", "INCR n"),
                                             ("INCR n", "APPEND n 0"), ("SADD n a", "SADD n b")])
@@ -170,6 +171,7 @@ def test_a_missed_set_does_not_return_after_a_later_one(nodes, either_way):
     assert shown(nodes) == {b"60"}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("asked", [1, 3])
 @pytest.mark.parametrize("first, commands", [
     ("DEL n", ["SETNX n 1"]),

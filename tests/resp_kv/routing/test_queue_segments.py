@@ -7,6 +7,7 @@ import pytest
 from tests.resp_kv.large import forget, indexes, small
 from tests.resp_kv.paged import tiny_pages
 from tests.resp_kv.replicated import nodes
+from tests.sizes import seeds
 
 __all__ = ["nodes", "small", "tiny_pages"]
 
@@ -18,7 +19,7 @@ def test_a_follower_holds_at_most_the_last_segment_in_memory(nodes, command):
     assert 0 < indexes(nodes, 1).residents.bytes < 60_000
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(4, in_ci=2))
 def test_a_follower_that_takes_over_finds_each_value_at_its_index(nodes, small, tiny_pages, seed):
     draw, client, values, ids = Random(seed), nodes.clients[0], [], []
     for step in range(80):

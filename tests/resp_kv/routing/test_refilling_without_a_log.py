@@ -8,6 +8,7 @@ from tests.resp_kv.faulty import FaultyNodes, nodes
 __all__ = ["nodes"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("emptied", range(3))
 @pytest.mark.parametrize("writing, command, replies, reading, expected", [
     ("INCR k", "INCR k", [2, 3, 4], "GET k", b"4"),

@@ -26,6 +26,7 @@ def test_while_the_time_is_not_agreed(nodes, fill, refused, count, times):
     assert client.run(count, "k") == 100
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("before", [[], ["RPUSH {a}ll a"], ["EXPIRE {a}ll 100"]])
 @pytest.mark.parametrize("after", [[], ["RPUSH {a}ll b"], ["LLEN {a}ll"]])
 @pytest.mark.parametrize("refused", ["RPUSH {a}ll " + TOO_LONG, "LMOVE {a}m {a}ll LEFT RIGHT"],

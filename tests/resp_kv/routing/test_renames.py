@@ -42,6 +42,7 @@ def claims_there(nodes, key):
     return sum(1 for node in nodes for _ in node.engine.scan(start, start + b"\xff"))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", FILLS)
 @pytest.mark.parametrize("before", [(), ("SET", "text"), ("SADD", *range(1000, 1200)), ("SADD", "few")])
 def test_only_the_heads_a_claim_and_a_receipt_are_written(nodes, name, before):

@@ -5,7 +5,6 @@ from pathlib import Path as File
 
 import pytest
 
-from cluster.placement.databases import numbers_of
 from resp_kv.routing.route import Path, choose_route
 from tests.resp_kv.faulty import FaultyNodes
 
@@ -64,8 +63,7 @@ def test_the_table_has_every_path_and_situation():
 def test_a_route(tmp_path, database, command, level, situation, elsewhere, at_first):
     dcs = ["a", "a", "b", "a", "b"] if situation == TWO_CENTRES else None
     with closing(FaultyNodes(tmp_path, 5, range(3), dcs)) as nodes:
-        for node in nodes:
-            node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
+        nodes.use_whole_database()
         nodes.wait_ms(1000)
         SITUATIONS[situation](nodes)
         job = DATABASES[database], command, level

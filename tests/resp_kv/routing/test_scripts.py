@@ -4,7 +4,6 @@ from unittest.mock import patch
 
 import pytest
 
-from cluster.placement.databases import numbers_of
 from tests.resp_kv.replicated import nodes, parsed  # noqa: F401 (a fixture)
 from tests.resp_kv.rig import encode
 
@@ -81,8 +80,7 @@ def test_made_up_keys_keep_the_order_of_a_pipeline(nodes, number, form):  # noqa
 @pytest.mark.parametrize("database", [0, 1])
 def test_all_named_keys_keep_the_order_of_a_pipeline(nodes, database):  # noqa: F811
     client = nodes.clients[1]
-    for node in nodes:
-        node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
+    nodes.use_whole_database()
     client.run("SELECT", database)
     sha = load_at_one_node(client, "return redis.call('append', KEYS[2], 's')").decode()
     script = f"EVALSHA {sha} 2 {{q}}first {{q}}log"

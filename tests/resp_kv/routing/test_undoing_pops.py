@@ -126,6 +126,7 @@ def test_a_pop_that_comes_after_its_ticket_was_given_back_takes_nothing(nodes):
     assert errors[0].definite and nodes.ask(0, "LRANGE q 0 -1") == [b"a"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("through", [0, 1])
 @pytest.mark.parametrize("dcs, level, has_receipt", [
     (None, "QUORUM", True), (None, "LOCAL_QUORUM", True), (None, "ALL", True), (None, "SERIAL", True),

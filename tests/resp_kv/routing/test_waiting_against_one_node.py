@@ -6,6 +6,7 @@ import pytest
 
 from tests.resp_kv.faulty import nodes
 from tests.resp_kv.rig import encode, rig
+from tests.sizes import seeds
 
 __all__ = ["nodes", "rig"]
 
@@ -41,7 +42,7 @@ def output_at_one_node(rig, clients, texts):
 
 
 @pytest.mark.parametrize("kind", WAITS)
-@pytest.mark.parametrize("seed", [0, *[pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 14)]])
+@pytest.mark.parametrize("seed", seeds(14))
 def test_blocked_clients_get_the_same(nodes, rig, kind, seed):
     chance, numbers = random.Random(seed), iter(range(1, 10_000))
 

@@ -39,6 +39,7 @@ def runs(nodes, client):
     return nodes.ask(client, "MULTI", "INCR k", "EXEC") is not None
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("renews", [True, False], ids=["renewed", "not renewed"])
 @pytest.mark.parametrize("past, visit, number", [
     ("never written", "string", 0), ("never written", "list", 1), ("never written", "expiry", 2),

@@ -7,30 +7,16 @@ import re
 
 import pytest
 
-from cluster.placement.databases import numbers_of
-from tests.resp_kv.replicated import Replicated
 from tests.resp_kv.rig import ReplyError
+from tests.resp_kv.routing.whole import nodes
 
-PARTITIONS = 16
+__all__ = ["nodes"]
 NUMBERS = range(3)
 UNDECLARED = """
 local sum = 0
 for i = 1, tonumber(ARGV[1]) do sum = sum + redis.call('incr', 'n' .. i) end
 return sum
 """
-
-
-@pytest.fixture
-def nodes(tmp_path):
-    made = Replicated(tmp_path, 3, [[(partition + i) % 3 for i in NUMBERS]
-                                    for partition in range(PARTITIONS)])
-    for node in made:
-        for keyspace, number in zip(node.rig.node.keyspaces, numbers_of(range(1, 8), PARTITIONS)):
-            keyspace.database = number
-    for client in made.clients:
-        client.run("SELECT", "1")
-    yield made
-    made.close()
 
 
 @pytest.mark.parametrize("number", NUMBERS)

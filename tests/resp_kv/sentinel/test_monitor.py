@@ -9,6 +9,7 @@ import pytest
 
 from resp_kv.sentinel.monitor import HEARTBEAT_MS, SETTLE_MS, Monitor, Replicas
 from resp_kv.sentinel.status import Claim, Report, Status, decoded, read_port_in
+from tests.sizes import seeds
 
 DATABASE, SILENCE_MS = 1, 1250
 FAILOVER_MS = SILENCE_MS + HEARTBEAT_MS
@@ -257,7 +258,7 @@ def test_without_any_sentinel_nothing_is_sent():
     assert net.sent == before and not net.members[0].monitor.groups
 
 
-@pytest.mark.parametrize("seed", range(30))
+@pytest.mark.parametrize("seed", seeds(30, in_ci=10))
 def test_after_any_faults_all_agree_and_return_to_the_first_replica(seed):
     chance, net = random.Random(seed), Net(4)
     for _ in range(12):

@@ -4,16 +4,17 @@ import pytest
 
 from tests.sim.clocks.scenario import clocks
 from tests.sim.search import passed
+from tests.sizes import long
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize(("layout", "nodes", "restarts", "has_absent"), [
     ("ahead", 1, "all", False), ("ahead", 2, "one", False), ("ahead", 3, "all", True),
-    ("ahead", 5, "none", False), ("undone", 3, "one", True), ("undone", 3, "all", False),
-    ("minority", 3, "none", True), ("minority", 5, "one", False), ("back", 3, "one", True),
+    long("ahead", 5, "none", False), long("undone", 3, "one", True), ("undone", 3, "all", False),
+    ("minority", 3, "none", True), long("minority", 5, "one", False), ("back", 3, "one", True),
     ("suspend", 1, "none", False), ("suspend", 5, "none", False), ("sleeper", 3, "none", False),
-    ("false suspend", 3, "none", True), ("false suspend", 5, "none", False)])
+    ("false suspend", 3, "none", True), long("false suspend", 5, "none", False)])
 def test_a_history_passes(layout, nodes, restarts, has_absent):
     passed(clocks(1, layout, nodes=nodes, restarts=restarts, has_absent=has_absent))
 

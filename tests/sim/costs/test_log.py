@@ -6,6 +6,7 @@ from random import Random
 import pytest
 
 from tests.sim.costs.cluster import simulated
+from tests.sizes import long
 
 pytestmark = pytest.mark.slow
 
@@ -35,7 +36,7 @@ def bytes_by_centre(cluster, clients, commands_of):
 
 
 @pytest.mark.parametrize("level", ["QUORUM", "LOCAL_QUORUM", "EACH_QUORUM"])
-@pytest.mark.parametrize("dcs", ["aaabbb", "abc", pytest.param("aaabb", marks=pytest.mark.long)])
+@pytest.mark.parametrize("dcs", ["aaabbb", "abc", long("aaabb")])
 def test_a_value_crosses_once_and_a_small_change_as_a_patch(dcs, level):
     random, numbers = Random(1), count()
 
@@ -76,7 +77,7 @@ WAYS = (lambda client, key: client.call("INCR", key),
         stepwise_transaction)
 
 
-@pytest.mark.parametrize("round_trip_ms", [70, pytest.param(200, marks=pytest.mark.long), 300])
+@pytest.mark.parametrize("round_trip_ms", [long(70), long(200), 300])
 @pytest.mark.parametrize("dcs", AT_LEADER)
 def test_round_trips_of_a_thin_load_of_new_keys_beside_sets(dcs, round_trip_ms):
     """Hardly any command meets a partition that an earlier one has used."""

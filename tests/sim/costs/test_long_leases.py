@@ -18,6 +18,7 @@ from cluster.repair.format import KNOWS
 from cluster.timing import timers
 from tests.resp_kv.rig import ReplyError
 from tests.sim.costs.cluster import simulated
+from tests.sizes import long
 
 pytestmark = pytest.mark.slow
 SHORT_WAIT_MS, LONG_WAIT_MS = 408, 1020
@@ -43,7 +44,7 @@ def use_thinly(cluster, duration_ms):
 
 # -- they are held ----------------------------------------------------------------------------
 
-@pytest.mark.parametrize(("dcs", "round_trip_ms"), [("abc", 35), ("abc", 300), ("aaabbb", 300)])
+@pytest.mark.parametrize(("dcs", "round_trip_ms"), [("abc", 35), ("abc", 300), long("aaabbb", 300)])
 def test_a_thin_load_needs_no_distant_read_and_renewals_have_no_bodies(dcs, round_trip_ms):
     with simulated(dcs, round_trip_ms, partitions=256, jitter=0.3) as cluster:
         use_thinly(cluster, 10_000)

@@ -82,6 +82,7 @@ def store_at(cluster, machines, database, keys):
         machine.node.deliver(machine.node.coordinator.replica.apply_all, versions)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("rank", [0, 1], ids=["at the leader", "forwarded"])
 @pytest.mark.parametrize("database", [SPREAD, WHOLE])
 @pytest.mark.parametrize("lease", ["held", "off", "after a restart"])

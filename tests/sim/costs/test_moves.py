@@ -15,15 +15,12 @@ from cluster.repair.standstill import STILL_MS
 from cluster.topology import changes
 from tests.sim.costs.moving import address_of, change, changing, join, obstacles, settle
 from tests.sim.shipping import TABLES
+from tests.sizes import long
 
 pytestmark = pytest.mark.slow
 BOTH = {"a": 3, "b": 3}
 KEYS, VALUE_BYTES = 3000, 1000
 COPYING = TABLES + "MN"
-
-
-def long(*values):
-    return pytest.param(*values, marks=pytest.mark.long)
 
 
 def growing(round_trip_ms, partitions, **options):

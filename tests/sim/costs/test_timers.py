@@ -4,6 +4,7 @@ import pytest
 
 from tests.resp_kv.rig import ReplyError
 from tests.sim.costs.cluster import simulated
+from tests.sizes import long
 
 pytestmark = pytest.mark.slow
 
@@ -24,7 +25,7 @@ def errors_in(replies):
     return [str(reply) for reply in replies if isinstance(reply, ReplyError)]
 
 
-@pytest.mark.parametrize("round_trip_ms, jitter", [(200, 0.1), (300, 0.3)])
+@pytest.mark.parametrize("round_trip_ms, jitter", [long(200, 0.1), (300, 0.3)])
 def test_plain_writes_do_not_depose_a_distant_leader(round_trip_ms, jitter):
     with simulated("aaabbb", round_trip_ms, jitter=jitter) as cluster:
         clients = [cluster.connect(node % 6) for node in range(12)]
@@ -81,7 +82,7 @@ def run_sessions(cluster, clients):
     return wrong
 
 
-@pytest.mark.parametrize("dcs", ["abc", "aaabbb", "aaabbbccc"])
+@pytest.mark.parametrize("dcs", ["abc", "aaabbb", long("aaabbbccc")])
 def test_no_command_fails_for_distance(dcs):
     with simulated(dcs, 300, jitter=0.3) as cluster:
         nodes = 0, len(dcs) // 2, len(dcs) - 1
@@ -134,6 +135,7 @@ def failover_ms(dcs, round_trip_ms, fault, database, command):
         return client.took_ms
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("fault", ["kill", "freeze", "cut"])
 @pytest.mark.parametrize("database, command", [(1, ("INCR", "k")), (0, ("SET", "k", 1))])
 def test_near_zones_fail_over_within_a_second_and_distant_ones_without_an_error(fault, database, command):

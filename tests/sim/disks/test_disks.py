@@ -10,6 +10,7 @@ from tests.sim.run import world_of
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("scenario", [whole_disk, bank_disk])
 @pytest.mark.parametrize("layout", dict.fromkeys(LAYOUTS))
 def test_a_history_passes(scenario, layout):

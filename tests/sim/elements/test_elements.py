@@ -9,13 +9,13 @@ from tests.sim.elements.scenario import elements
 from tests.sim.faults import Fault
 from tests.sim.scenario import Options
 from tests.sim.search import shows
+from tests.sizes import long
 
-long = partial(pytest.param, marks=pytest.mark.long)
 SPLIT = {"weather": "islands", "schedule": [Fault(250, "divorce", (0, 1), 1200)]}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", [12, 30, 109, 165, long(532), long(1853)])
+@pytest.mark.parametrize("first", [12, 165, *map(long, (30, 109, 532, 1853))])
 def test_no_element_is_lost(search, first):
     search.reach(elements, shows(has_delivered), first)
 
@@ -53,6 +53,6 @@ def test_an_element_that_is_delivered_twice_is_caught(search):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", [1, 2, long(5)])
+@pytest.mark.parametrize("first", [2, long(1), long(5)])
 def test_nothing_is_lost_or_comes_back_at_a_new_level(search, first):
     search.reach(growth, shows(lambda world: world.keys[0].rewritten or world.keys[0].grown_us), first)

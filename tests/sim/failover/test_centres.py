@@ -12,8 +12,8 @@ from tests.sim.history import OK
 from tests.sim.run import world_of
 
 
-@pytest.mark.parametrize("level", ["QUORUM", "LOCAL_QUORUM",
-                                   pytest.param("EACH_QUORUM", marks=pytest.mark.slow)])
+@pytest.mark.sampled
+@pytest.mark.parametrize("level", ["QUORUM", "LOCAL_QUORUM", "EACH_QUORUM"])
 @pytest.mark.parametrize("layout", dict.fromkeys(LAYOUTS))
 def test_a_history_passes(layout, level):
     options = centres(LAYOUTS.index(layout), layout, level)

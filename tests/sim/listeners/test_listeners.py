@@ -16,6 +16,7 @@ JUDGED_IF_CALM = {"tracking": ("counted keys",), "expiry": ("prompt events",), "
 CASES_MIN = 5
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", JUDGED)
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_a_history_passes_and_is_judged(search, layout, name):

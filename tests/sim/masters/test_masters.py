@@ -4,19 +4,14 @@
 import pytest
 
 from tests.sim.masters.world import ENDINGS, masters
-from tests.sim.run import failure_of, world_of
+from tests.sim.run import failure_of
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("seed", range(1, len(ENDINGS)))
+@pytest.mark.parametrize("seed", range(len(ENDINGS)))
 def test_a_history_passes(seed):
     assert failure_of(masters(seed)) is None
-
-
-def test_a_seed_has_one_history():
-    first, second = [world_of(masters(0), keep_trace=True).run().trace.lines for _ in range(2)]
-    assert first and first == second
 
 
 @pytest.mark.parametrize("canary, what", [

@@ -5,11 +5,12 @@ import pytest
 
 from tests.sim.messages.world import messages
 from tests.sim.search import shows
+from tests.sizes import seeds
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(4))
 def test_a_history_passes(search, seed):
     """A subscriber ends with its node, so some histories have few messages."""
     search.reach(messages, shows(lambda world: sum(len(one.replies) for one in world.subscribers) > 100),

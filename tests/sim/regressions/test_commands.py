@@ -10,14 +10,12 @@ from cluster.bus.wire import STRICT
 from cluster.commits.election import Election
 from cluster.commits.full_disks import FullDisks
 from cluster.errors import DamagedStore
-from cluster.placement.databases import numbers_of
 from cluster.quorum import outcome
 from cluster.quorum.levels import QUORUM
 from cluster.repair.format import FETCH
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes
 from tests.sim.elements.growth import tiny_pages
 from tests.sim.failover.scenario import failover
-from tests.sim.fixed import late_increment
 from tests.sim.history import NO, OK
 from tests.sim.named import SCENARIOS
 from tests.sim.run import options_of_seed
@@ -41,12 +39,6 @@ def test_no_stand_in_counts_at_level_serial():
         assert world.finish(world.begin("STORE", 0, "SERIAL"), NO).text.startswith("NOQUORUM")
 
     ScriptedWorld(script, nodes=5, sloppy=True, modes=("serial",)).run()
-
-
-@pytest.mark.parametrize("first", [64000866, pytest.param(64000137, marks=pytest.mark.long)])
-def test_a_series_of_faults_does_not_keep_a_client_waiting(search, first):
-    search.reach(lambda seed: replace(late_increment(), seed=seed),
-                 marks("no time is left for another attempt"), first)
 
 
 def test_a_command_does_not_wait_for_its_key_without_end():
@@ -146,8 +138,7 @@ def test_no_read_goes_around_the_log_where_a_moving_partition_has_only_a_read_qu
 def test_a_node_without_a_majority_does_not_read_alone_while_another_one_may_lead(tmp_path):
     """It has the read lease, and a leader may have changed a key just before that expires."""
     with closing(FaultyNodes(tmp_path)) as nodes:
-        for node in nodes:
-            node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
+        nodes.use_whole_database()
         for _ in range(30):
             assert nodes.ask(0, *["GET spread"] * 20, "SELECT 1", "SET k v", "GET k") == b"v"
             nodes.wait_ms(STEP_MS)

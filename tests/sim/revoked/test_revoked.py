@@ -7,7 +7,7 @@ import pytest
 from tests.sim.revoked import directed
 from tests.sim.revoked.canaries import CANARIES
 from tests.sim.revoked.world import LAYOUTS, revoked
-from tests.sim.run import digest_of, world_of
+from tests.sim.run import world_of
 from tests.sim.transactions.checker import Anomaly
 
 pytestmark = pytest.mark.slow
@@ -30,10 +30,6 @@ def test_histories_pass_and_judge_every_promise():
         judged += checker.judged
         excused += checker.excused
     assert judged.keys() >= PROMISES and judged.total() > 3 * excused.total()
-
-
-def test_a_seed_has_one_history():
-    assert digest_of(revoked(2)) == digest_of(revoked(2))
 
 
 @pytest.mark.parametrize("canary", [name for name in CANARIES if name and name not in DIRECTED])

@@ -14,7 +14,7 @@ from cluster.commits import chosen_entries
 from cluster.commits.entries import split_entries
 from cluster.node import ClusterNode
 from tests.sim.history import OK
-from tests.sim.run import digest_of, failure_of, world_of
+from tests.sim.run import failure_of, world_of
 from tests.sim.transactions import canaries
 from tests.sim.transactions.leaders import Ambush, lost_entry, uninformed_successor
 from tests.sim.transactions.scenario import LAYOUTS, transactions
@@ -81,8 +81,3 @@ def test_batches_span_partitions(monkeypatch):
 def test_entries_that_do_not_hold_the_line_back_are_caught(search):
     search.catch_alone(lambda seed: staged(seed, "three", [], recovers_late=True),
                        patch.object(ClusterNode, "oldest_undelivered", lambda node, partition: 0))
-
-
-@pytest.mark.slow
-def test_a_seed_is_a_history():
-    assert digest_of(staged(1, "three", twice("kill"))) == digest_of(staged(1, "three", twice("kill")))

@@ -7,7 +7,6 @@ import pytest
 from resp_kv.routing.blocking import pending_pops
 from resp_kv.routing.blocking.messages import Message
 from resp_kv.routing.blocking.own_pops import OwnPops
-from tests.sim.run import digest_of
 from tests.sim.waiting.bystanders import bystanders, outages
 
 
@@ -36,8 +35,3 @@ def test_an_origin_has_no_delivered_pop_without_a_receipt_put_back(search):
 def test_only_the_receipt_tells_whether_a_pop_has_outlasted_an_outage(search):
     canary = patch.object(pending_pops, "may_leave_receipt", lambda *_: False)
     search.catch_alone(outages, canary, "delivered twice", 0)
-
-
-@pytest.mark.long
-def test_a_seed_with_consumer_groups_is_one_history():
-    assert digest_of(bystanders(5)) == digest_of(bystanders(5))

@@ -11,7 +11,7 @@ from resp_kv.routing.blocking.at_leader.leader_queues import LeaderQueues
 from resp_kv.routing.blocking.pending_pops import PendingPops
 from resp_kv.routing.blocking.pop_log import PopLog
 from resp_kv.routing.blocking.waiters import BlockedClients
-from tests.sim.run import digest_of, failure_of
+from tests.sim.run import failure_of
 from tests.sim.waiting.scenario import TURNS, waiting
 
 HANG_UPS, KILLS = (("hang up", "taker", 0),) * 4, (("last kill", "all", 0),)
@@ -54,11 +54,6 @@ def test_a_canary_at_the_leader_is_caught(search, owner, name, broken, ambushes,
     changes = {"clients": 6, "think_ms": 200} if owner is LeaderQueues else {}
     search.catch(lambda seed: replace(staged("queue", ambushes, seed, whole=True), **changes),
                  patch.object(owner, name, broken), what)
-
-
-@pytest.mark.slow
-def test_a_seed_is_a_history():
-    assert digest_of(staged("ranking", KILLS)) == digest_of(staged("ranking", KILLS))
 
 
 @pytest.mark.slow

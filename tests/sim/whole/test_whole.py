@@ -8,7 +8,7 @@ from tests.sim.distance import make_distant
 from tests.sim.failover.scenario import LONG
 from tests.sim.faults import Fault
 from tests.sim.history import OK
-from tests.sim.run import digest_of, run_many, world_of
+from tests.sim.run import world_of
 from tests.sim.scenario import PARTITIONS
 from tests.sim.transactions.leaders import Ambush
 from tests.sim.whole.scenario import LAYOUTS, whole
@@ -40,11 +40,6 @@ def test_so_is_one_with_versioned_writes():
     assert sum(operation.result == OK for operation in world_of(options).run().operations) > 40
 
 
-@pytest.mark.long
-def test_many_histories_are():
-    assert not list(run_many(len(LAYOUTS), 200, "whole", processes=1))
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("canary, changes", [
     ("follower-reads", struck("successors", 200)),
@@ -59,7 +54,3 @@ def test_many_histories_are():
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_a_canary_is_caught(search, canary, changes):
     search.catch_alone(lambda seed: replace(whole(seed, "clean"), **changes), canary, "^no order explains")
-
-
-def test_a_seed_is_a_history():
-    assert digest_of(whole(1)) == digest_of(whole(1))

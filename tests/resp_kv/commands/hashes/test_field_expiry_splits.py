@@ -9,6 +9,7 @@ from cluster.versions.head import shown, summary_of
 from cluster.versions.joining import change, join, with_summary
 from tests.resp_kv.commands.hashes.servers import ThreeNodes, fill, numbered, pairs, scanned
 from tests.resp_kv.replicated import Replicated
+from tests.sizes import seeds
 
 NO_FIELD, LASTING = -2, -1
 
@@ -139,7 +140,7 @@ def test_a_side_without_a_quorum_removes_nothing(split):
     assert server("HGET h a") == b"1"
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_random_splits_converge_and_lose_no_lasting_write(split, seed):
     """Each side also sets fields of its own, for good: no deadline of the other side may end those."""
     server, chance, lasting = split.server, random.Random(seed), set()

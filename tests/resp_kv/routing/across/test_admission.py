@@ -40,6 +40,7 @@ def two_sets(key):
     return multi("SET a 1", f"SET {key} 1")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("at_own_node", [(), ("CLIENT ID",)])
 @pytest.mark.parametrize(("command", "works_alone"), [
     ("RENAME a b", False), ("MSETNX a 1 b 2", False), ("SINTER a b", False), ("EVAL return 2 a b", False),

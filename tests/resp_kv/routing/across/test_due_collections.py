@@ -47,6 +47,7 @@ def test_a_hash_ends_once_with_its_last_field(fields, step, command, reply):
         assert (waiter, len(listener.messages)) == ([[0]], 1)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("fields", [1, 200])
 @pytest.mark.parametrize(("commands", "is_left"), [
     (["HSET k a 1", "PEXPIRE k 100"], False), (["PEXPIRE k 100", "HSET k a 1"], False),

@@ -59,6 +59,7 @@ def test_a_set_after_the_decision_comes_last(cluster):
     assert other.call("MGET", "a", "b") == [b"100", b"100"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("node", range(5))
 @pytest.mark.parametrize(("step", "values"), [(Step.DECIDE, [b"10", b"10"]), (Step.COMMIT, [b"7", b"13"])])
 def test_others_end_the_attempt_of_a_dead_node(cluster, node, step, values):

@@ -11,6 +11,7 @@ from cluster.versions.state import EMPTY, State, put, to_record
 from cluster.versions.version import Version
 from engine.entries.record import PUT, Record
 from tests.resp_kv.rig import Rig
+from tests.sizes import seeds
 
 HOUR_MS = 3_600_000
 
@@ -209,7 +210,7 @@ def test_no_key_is_missed_when_the_budget_changes(tmp_path):
     rig.close()
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_random_histories_against_a_dict(rig, seed):
     """Writes also happen while a scan is under way, and between a deadline and the next timer."""
     rng, names, tracker = random.Random(seed), listen(rig), rig.store.expiry
@@ -246,7 +247,7 @@ def test_random_histories_against_a_dict(rig, seed):
     assert rig.node.stats.expired_keys == len(expected) > 100
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_random_histories_with_moving_slots(rig, seed):
     """A key counts if the node is master of its slot when it expires."""
     rng, tracker, keys = random.Random(seed), rig.store.expiry, [b"%d" % number for number in range(40)]

@@ -51,6 +51,7 @@ from cluster.members.gossip_format import (
     kind_of,
 )
 from cluster.placement.claim import claim
+from cluster.placement.cluster_version import OLDEST
 from cluster.placement.document import DocumentError, check_member
 from cluster.placement.steps import check_follows
 from cluster.timing import timers
@@ -423,6 +424,9 @@ class Membership:
 
     def receive_document(self, from_id, payload, now):
         member, generation, document = decode_document(payload)
+        if document.cluster_version < OLDEST:      # the handshake shows only what its sender has promised
+            raise BadGossip(f"{from_id} runs cluster version {document.cluster_version}: finish `resp-kv "
+                            "cluster upgrade` there, or install the new release")
         if self.document is not None and from_id in self.document.indices:
             self.detector.excuse(self.document.indices[from_id])       # an answer without heartbeats
         if self.document is not None and document.version <= self.document.version \

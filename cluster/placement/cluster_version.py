@@ -6,7 +6,11 @@ cluster, and an operator raises it when every member runs a release that knows i
 
 Whoever adds something that the release before cannot read gives it a constant here, and sends or stores it
 only if `document.cluster_version` has reached that. A node reads everything up to NEWEST at all times,
-because the members learn of a new document one after the other. Decision 0048 has the reasons.
+because the members learn of a new document one after the other.
+
+A release speaks its own version and that of the release before, so a running node never has a document below
+OLDEST. Older folders are raised before they are opened (resp_kv/shell/cluster/roll_call.py), and what they
+store stays readable for good. Decision 0048 has the reasons.
 """
 
 FIRST = 1                      # the oldest whose folders open; documents that name no version have it

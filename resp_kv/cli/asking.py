@@ -192,6 +192,8 @@ class Connection:
         raise ValueError(f"a reply that begins with {kind!r}")
 
     def failure_for(self, error: str) -> Failure:
+        if error.startswith("LOADING"):
+            return NoAnswer(error.removeprefix("LOADING "))
         if error.startswith("NOAUTH"):
             return LoginRefused(f"{self.address} needs a password: set REDISCLI_AUTH, or give --password")
         if error.startswith("WRONGPASS"):

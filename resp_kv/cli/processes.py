@@ -31,6 +31,7 @@ from resp_kv.cli.signals import Signals, how_it_ended
 from resp_kv.config.addresses import bus_port
 from resp_kv.config.directives import DIRECTIVES
 from resp_kv.shell import early_signals, pidfile
+from resp_kv.shell.folder_version import is_older
 from resp_kv.shell.logs import open_again
 from resp_kv.shell.processes.start import RECORD_VARIABLE, new_record, place
 from resp_kv.shell.sizing.cgroups import cpu_quota
@@ -169,7 +170,11 @@ class Process:
         self.child = self.pidfd = None
         self.due_s = self.began_s = 0.0
         self.wait_s = 0.0
-        self.was_ready = (self.folder / "node.json").exists()
+        self.was_ready = self.has_opened()
+
+    def has_opened(self):
+        """Return whether this release can open its folder. It may refuse one of an older cluster."""
+        return (self.folder / "node.json").exists() and not is_older(self.folder)
 
     def start(self):
         self.child = subprocess.Popen([*PROGRAM, "-", "--dir", str(self.folder)], stdin=subprocess.PIPE,
@@ -189,7 +194,7 @@ class Process:
         os.close(pidfd)
         now_s = time.monotonic()
         lasted_s = now_s - self.began_s
-        self.was_ready |= lasted_s > WELL_S or (self.folder / "node.json").exists()
+        self.was_ready |= lasted_s > WELL_S or self.has_opened()
         self.wait_s = 0.0 if lasted_s > WELL_S else self.wait_s
         self.due_s = now_s + self.wait_s
         self.wait_s = min(max(AGAIN_S, 2 * self.wait_s), AGAIN_S_MAX)

@@ -89,7 +89,7 @@ def _configuration(arguments, is_trial):
 
 def _try_files(config, notes):
     if problems := [*forecast.obstacles(config), *date_problems(needed_certificates(config.get)),
-                    *rehearsal.lost_secrets(config)]:
+                    *rehearsal.lost_secrets(config), *rehearsal.older_cluster(config)]:
         raise Failure("\n".join(problems))
     for note in notes:
         say(f"warning: {note}")

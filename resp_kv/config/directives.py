@@ -8,7 +8,7 @@ come from, or are checked against, these rows.
 
 from dataclasses import dataclass
 
-from cluster.placement.cluster_version import NEWEST
+from cluster.placement.cluster_version import NEWEST, OLDEST
 from resp_kv.config.choices import UserChoices
 from resp_kv.config.kinds import (
     ENGINE_BYTES_MAX,
@@ -393,9 +393,12 @@ cluster("cluster-whole-databases", Databases(), "1-15",
         "touch any keys, as on a single Redis. The others are spread over all nodes, key by key. Fixed once "
         "the cluster is founded.", ours=True, needs=CLUSTER)
 cluster("cluster-version", Integer(0, NEWEST), "0",
-        "The cluster version with which a new cluster is founded; 0 is the newest. An older "
-        "one lets nodes of the release before join. It has no effect on a cluster that exists.", ours=True,
-        needs=CLUSTER)
+        "The cluster version with which a new cluster is founded; 0 is the newest. Version "
+        f"{OLDEST} lets nodes of the release before join, and a lower one counts as {OLDEST}. It has no "
+        "effect on a cluster that exists.", ours=True, needs=CLUSTER)
+cluster("cluster-absent-members", Addresses(), "",
+        "Members, as the log names them, for which this node does not wait before it raises a folder to "
+        f"cluster version {OLDEST}. They stay members. Remove it afterwards.", ours=True, needs=CLUSTER)
 cluster("cluster-standalone", YesNo(), "no",
         "Act as one Redis server, for applications that are not made for a cluster: all databases are whole, "
         "and INFO, HELLO and CLUSTER answer as on a standalone Redis. Set it on each node, before the "

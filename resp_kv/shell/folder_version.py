@@ -34,8 +34,17 @@ def too_new(directory: str) -> str:
             "newer release again")
 
 
-def document_version(directory: str) -> int:
+def is_older(directory: str | os.PathLike[str]) -> bool:
+    """Return whether this is a member's folder that has to be raised first (cluster/roll_call.py)."""
+    return has_topology(directory) and document_version(directory) < cluster_version.OLDEST
+
+
+def has_topology(directory: str | os.PathLike[str]) -> bool:
+    return os.path.exists(os.path.join(directory, DOCUMENT_FILE))
+
+
+def document_version(directory: str | os.PathLike[str]) -> int:
     try:
         return int(json.loads(read_file(os.path.join(directory, DOCUMENT_FILE)) or b"")["cluster_version"])
-    except (ValueError, KeyError, TypeError, OverflowError, RecursionError):
+    except (OSError, ValueError, KeyError, TypeError, OverflowError, RecursionError):
         return cluster_version.FIRST

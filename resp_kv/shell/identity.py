@@ -31,9 +31,10 @@ class IdentityError(Exception):
 
 
 class Identity:
-    """`databases`: their physical numbers in a directory where nothing is stored; None: as they were."""
+    """`databases`: their physical numbers in a directory where nothing is stored; None: as they were.
+    Without `renews` the file is only read."""
 
-    def __init__(self, directory, databases=None):
+    def __init__(self, directory, databases=None, renews=True):
         self.directory = directory
         self.path = os.path.join(directory, FILE)
         self.node_id, self.disk = secrets.token_hex(20), secrets.token_hex(8)
@@ -43,8 +44,9 @@ class Identity:
         self.read()
         if databases is not None:
             self.databases = list(databases)
-        self.generation += 1
-        self.written = self.write_if_there_is_room()
+        if renews:
+            self.generation += 1
+            self.written = self.write_if_there_is_room()
 
     def read(self):
         try:

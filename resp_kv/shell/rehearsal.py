@@ -9,7 +9,8 @@ import os
 import sys
 from subprocess import DEVNULL, PIPE
 
-from resp_kv.shell.cluster.handshake import accepted_secrets
+from resp_kv.shell.cluster.handshake import TWO_WAYS, accepted_secrets
+from resp_kv.shell.folder_version import is_older
 from resp_kv.shell.processes.start import inherited_descriptors
 
 OPTION = "--test-config"
@@ -43,6 +44,12 @@ def lost_secrets(config):
     kept = set(map(digest_of, secrets))
     if not kept.issuperset(os.environ.get(SECRETS_VARIABLE, "").split()):
         yield CUT_OFF
+
+
+def older_cluster(config):
+    """In the trial: yield a sentence if the node has links to members that this release would refuse."""
+    if os.environ.get(SECRETS_VARIABLE) and is_older(config.get("dir")):
+        yield f"the installed release cannot join a running cluster at this cluster version. {TWO_WAYS}"
 
 
 def digest_of(secret):

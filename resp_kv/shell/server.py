@@ -41,6 +41,7 @@ from resp_kv.shell.dead_data.pressure import Pressure
 from resp_kv.shell.dead_data.reclamation import Reclamation
 from resp_kv.shell.expiry.service import ExpiryService
 from resp_kv.shell.file_limit import FileLimit
+from resp_kv.shell.folder_version import has_topology, is_older
 from resp_kv.shell.host import RESTART, ServerHost, written
 from resp_kv.shell.identity import Identity, IdentityError
 from resp_kv.shell.library_file import LibraryFile
@@ -138,6 +139,8 @@ class Server:
         self.signals.follow_early()
         self.tls = Tls(self.config)        # not before: a SIGHUP for newer certificates would be lost
         try:
+            if self.config.get("cluster-enabled"):
+                await self.meet_cluster_version()
             if not self.open_unless_unfit():
                 return RESTART
         except DamagedFile as error:
@@ -187,6 +190,15 @@ class Server:
         return self.status
 
     # -- opening ------------------------------------------------------------------------------
+
+    async def meet_cluster_version(self):
+        """Before anything in the folder changes, since the older release may have to start on it again."""
+        from resp_kv.shell.cluster import roll_call  # it takes memory
+
+        if is_older(self.directory):
+            await roll_call.raise_with_others(self.config, self.tls)
+        elif not has_topology(self.directory):
+            await roll_call.check_seeds(self.config, self.tls)
 
     def open_unless_unfit(self):
         """Return False if the store of a member is too damaged, and the next start shall set it aside."""

@@ -22,7 +22,7 @@ from cluster.members.gossip_format import BadGossip
 from cluster.members.membership import Events
 from cluster.members.membership import Options as GossipOptions
 from cluster.node import ClusterNode, Options
-from cluster.placement.cluster_version import NEWEST
+from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.placement.databases import numbers_of, shown, whole_in
 from cluster.placement.document import DOCUMENT_FILE, Member, from_json
 from cluster.quorum import levels
@@ -48,7 +48,6 @@ from resp_kv.shell.cluster.readiness import Readiness
 from resp_kv.shell.cluster.sent_away import withdraw_if_staying
 from resp_kv.shell.cluster.ticker import Ticker
 from resp_kv.shell.cluster.unsynced import UnsyncedFile
-from resp_kv.shell.cluster.upgrade import upgrade_document
 from resp_kv.shell.dead_data.replicas import Replicas
 from resp_kv.shell.dumps.requests import DumpRequests
 from resp_kv.shell.durable_file import read_file
@@ -102,7 +101,7 @@ class ClusterShell(Events):
             founding=Settings(config.get("cluster-partitions"), config.get("replication-factor"), True,
                               numbers_of(config.get("cluster-whole-databases"),
                                          config.get("cluster-partitions")),
-                              config.get("cluster-version") or NEWEST),
+                              max(OLDEST, config.get("cluster-version") or NEWEST)),
             gossip=GossipOptions(period_ms=period_of(config.get("cluster-node-timeout"))), events=self,
             promised=promised_version(self.directory), is_suspect=self.unsynced.is_suspect,
             lease_limit=read_file(self.path_of(LEASE_LIMIT_FILE)),
@@ -208,7 +207,6 @@ class ClusterShell(Events):
             self.identity.disk, self.node.announced_cluster_port)
 
     def stored_document(self):
-        upgrade_document(self.directory, self.identity.databases)
         text = read_file(self.path_of(DOCUMENT_FILE))
         return None if text is None else from_json(text)
 

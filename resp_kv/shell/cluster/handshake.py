@@ -10,7 +10,8 @@
     proof  := HMAC-SHA256 under the secret, as 64 hexadecimal digits, over
               role | nonce a | nonce b | the proof before it, if there is one | who it is
     who    := {"cluster", "node", "generation", "clock_ms", "expects", "oldest", "newest", "system_ms",
-              "clock_flags"} as JSON; releases before 0.6.0 leave out the last two
+              "clock_flags"} as JSON; releases before 0.6.0 leave out the last two. A node whose folder is
+              not raised yet adds "waiting_epoch" (roll_call.py)
 
 So nobody who does not know the secret learns more than a random number and the version of the protocol, and
 of what he says nothing but that version is read. A proof is good for one connection (both nonces are in it),
@@ -18,7 +19,8 @@ for one side of it (the role) and for one node (who it is), so it can be neither
 
 `protocol` is the version of this handshake. What follows it depends on the cluster version
 (cluster/placement/cluster_version.py): each side proves the oldest and the newest that it can speak, and the
-link has the newest that both have. Fields that a later release adds to `who` are proved, and ignored.
+link has the newest that both have. A member's oldest is the version of its cluster, so one below OLDEST is
+refused even if it knows newer ones. Fields that a later release adds to `who` are proved, and ignored.
 
 While the secret is being replaced, a node has two. As an opener it sends a proof under each, and the acceptor
 goes on with the newer one that fits.
@@ -52,7 +54,9 @@ VERSION_MAX = 999
 PROOF_BYTES = 64
 OPENER, ACCEPTOR = b"opener", b"acceptor"
 CHANNEL_KEY_BYTES = 16
-OPTIONAL_FIELDS = ("system_ms", "clock_flags")     # of an Identity; they are left out if 0
+OPTIONAL_FIELDS = ("system_ms", "clock_flags", "waiting_epoch")    # of an Identity; they are left out if 0
+TWO_WAYS = ("Either run `resp-kv cluster upgrade` on release 0.5.0 and then upgrade node by node, or stop "
+            "all nodes and start them with the new release (docs/upgrading.md)")
 
 
 class BadGreeting(ValueError):
@@ -68,6 +72,15 @@ class OtherCluster(Refusal):
 
     def __init__(self, me, other):
         super().__init__(f"this node belongs to cluster {me.cluster}, the other one to {other.cluster}")
+        self.other = other
+
+
+class OlderCluster(Refusal):
+    """The other side is a member that runs a cluster version below OLDEST. `other` is None if it has not
+    proved who it is."""
+
+    def __init__(self, sentence, other=None):
+        super().__init__(sentence)
         self.other = other
 
 
@@ -100,6 +113,7 @@ class Identity(NamedTuple):
     newest: int = NEWEST
     system_ms: int = 0
     clock_flags: int = 0
+    waiting_epoch: int = 0
 
     @property
     def clock_report(self):
@@ -154,6 +168,10 @@ class Greeting:
 
     def meet(self, other, me):
         """Raise a Refusal that says which side to update, unless both speak one cluster version."""
+        if other.cluster and other.oldest < OLDEST and not other.waiting_epoch:
+            advice = "Install the new release there" if me.cluster and not me.waiting_epoch else TWO_WAYS
+            raise OlderCluster(f"cluster version {OLDEST} is needed, and node {other.node[:8]} runs version "
+                               f"{other.oldest}. {advice}", other)
         version, needed = min(me.newest, other.newest), max(me.oldest, other.oldest)
         if version < needed:
             older = me if me.newest < other.newest else other
@@ -235,6 +253,7 @@ def identity_of(text, me):
             and is_number(other.oldest, 1, VERSION_MAX) and is_number(other.newest, other.oldest, VERSION_MAX)
             and 0 <= other.generation < 1 << 32 and 0 <= other.clock_ms < 1 << 47
             and is_number(other.system_ms, 0, 1 << 47) and is_number(other.clock_flags, 0, 1 << 32)
+            and is_number(other.waiting_epoch, 0, 1 << 32)
             and all(name == "" or is_id(name) for name in (other.cluster, other.expects))):
         raise BadGreeting("a greeting of nobody")
     if me.cluster and other.cluster and me.cluster != other.cluster:

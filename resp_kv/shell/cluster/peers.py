@@ -37,6 +37,7 @@ from resp_kv.shell.cluster.handshake import (
     BadGreeting,
     Greeting,
     Identity,
+    OlderCluster,
     OtherCluster,
     Purpose,
     Refusal,
@@ -408,7 +409,7 @@ class Peers:
             if isinstance(refusal, SameId) and self.end_call_to_self(link):
                 return
             self.refuse(link, str(refusal))
-            if isinstance(refusal, OtherCluster):
+            if isinstance(refusal, OtherCluster | OlderCluster):
                 self.shell.called_by(refusal.other, link.address[0])
             return
         if answer is not None:

@@ -11,7 +11,8 @@ import redis
 
 from tests.e2e.released.patches import TEXT
 
-PAUSE_S = 0.05
+PAUSE_S, LIGHT_PAUSE_S = 0.05, 0.4
+STEPS, LIGHT_STEPS = 10, 2
 ACCOUNTS = [f"{{bank}}:{number}" for number in range(8)]
 TRANSFER = """redis.call('DECRBY', KEYS[1], ARGV[1]); redis.call('INCRBY', KEYS[2], ARGV[1])
 return redis.call('SADD', KEYS[3], ARGV[1])"""
@@ -20,15 +21,16 @@ return redis.call('SADD', KEYS[3], ARGV[1])"""
 class Load(threading.Thread):
     """`away` has the nodes that are being restarted: only their clients may see an error."""
 
-    def __init__(self, node, database, away):
+    def __init__(self, node, database, away, pause_s):
         super().__init__(daemon=True, name=f"{type(self).__name__}:{node.port}:{database}")
         self.node, self.database, self.away = node, database, away
+        self.pause_s = pause_s
         self.client = node.client(db=database, decode_responses=True)
         self.acknowledged, self.tried, self.errors = [], 0, []
         self.stopping = threading.Event()
 
     def run(self):
-        while not self.stopping.wait(PAUSE_S):
+        while not self.stopping.wait(self.pause_s):
             self.tried += 1
             was_away = self.node in self.away
             try:
@@ -76,7 +78,7 @@ class Bank(Load):
 
 
 class AcrossSlots(Load):
-    """Transactions on keys of three slots, which need cluster version 4. Each counts once in all of them."""
+    """Transactions on keys of three slots. Each counts once in all of them."""
 
     def step(self, number):
         transaction = self.client.pipeline(transaction=True).incr(f"{self.name}:up").decr(f"{self.name}:down")
@@ -130,24 +132,8 @@ class PlainWrites(Load):
                 assert found == [None, self.value(number)], (self.name, number)
 
 
-class LongText(Load):
-    """Small changes of a long value, which are sent and logged as patches from cluster version 3 on."""
-
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.client.set(self.name, TEXT)
-
-    def step(self, number):
-        self.client.append(self.name, f" {number}")
-
-    def check(self, client):
-        text, *numbers = client.get(self.name).split()
-        assert text == TEXT
-        self.check_once(numbers)
-
-
 class LongDocument(Load):
-    """Small changes of a long JSON document, which needs cluster version 3."""
+    """Small changes of a long JSON document, which are sent and logged as patches."""
 
     def __init__(self, *arguments):
         super().__init__(*arguments)
@@ -165,10 +151,11 @@ class LongDocument(Load):
 class Loads(list):
     """Each kind of load at each node, in each of the databases. They run inside a `with` block."""
 
-    def __init__(self, nodes, databases, long_value=LongText, more=()):
+    def __init__(self, nodes, databases, is_light=False):
         self.away = set()
-        super().__init__(kind(node, database, self.away) for node in nodes for database in databases
-                         for kind in (Bank, Producer, Worker, PlainWrites, long_value, *more))
+        self.steps, pause_s = (LIGHT_STEPS, LIGHT_PAUSE_S) if is_light else (STEPS, PAUSE_S)
+        super().__init__(kind(node, database, self.away, pause_s) for node in nodes for database in databases
+                         for kind in (Bank, Producer, Worker, PlainWrites, LongDocument, AcrossSlots))
 
     def __enter__(self):
         for load in self:
@@ -181,9 +168,9 @@ class Loads(list):
         for load in self:
             load.join()
 
-    def go_on(self, steps=10, seconds=120):
-        """Wait until each load whose node is there has had so many more steps acknowledged."""
-        wanted = [(load, len(load.acknowledged) + steps) for load in self if load.node not in self.away]
+    def go_on(self, seconds=120):
+        """Wait until each load whose node is there has had some more steps acknowledged."""
+        wanted = [(load, len(load.acknowledged) + self.steps) for load in self if load.node not in self.away]
         end_s = time.monotonic() + seconds
         while stuck := [load.name for load, count in wanted if len(load.acknowledged) < count]:
             assert time.monotonic() < end_s, (stuck, self.errors())

@@ -25,7 +25,7 @@ from tests.e2e.cluster import accepted
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import free_port
 from tests.upgrade import frames
-from tests.upgrade.loads import AcrossSlots, Loads
+from tests.upgrade.loads import Loads
 from tests.upgrade.releases import BEFORE, InstalledCluster
 
 RECORDING = Path(__file__).with_name(f"frames-{BEFORE}.jsonl")
@@ -77,16 +77,6 @@ class Relay(threading.Thread):
         return text
 
 
-def pop_and_raise_the_version(cluster):
-    """Pops have frames of their own below cluster version 3."""
-    clients = cluster.clients()
-    for client in clients:
-        client.rpush("list", "element")
-        client.blpop("list", 1)
-    version = clients[0].execute_command("KV.TOPOLOGY", "UPGRADE")
-    eventually(lambda: {client.info()["cluster_version"] for client in clients} == {version})
-
-
 def use_everything(cluster):
     clients = cluster.clients(protocol=3)
     for client in clients:
@@ -136,8 +126,9 @@ def race_on_one_key(cluster):
 
 
 def let_nodes_fail(cluster):
-    with Loads(cluster.nodes, (0, 1), more=[AcrossSlots]) as loads:
-        loads.go_on(30)
+    with Loads(cluster.nodes, (0, 1)) as loads:
+        for _ in range(3):
+            loads.go_on()
         loads.away.add(cluster[3])
         cluster.kill(3)
         cluster.wait_for_loss(3)
@@ -170,9 +161,8 @@ def record():
     seen, greetings = {frames.shape_of(frame): frame for frame in UNPROVOKED}, []
     with overheard(seen, [], "--replication-factor", "a:2,b:2", dcs="aabb") as cluster:
         write_across_centres(cluster)
-    with overheard(seen, greetings, "--sloppy-quorum", "yes", "--leader-affinity-rate", "0",
-                   "--cluster-version", "2") as cluster:
-        pop_and_raise_the_version(cluster)
+    with overheard(seen, greetings, "--sloppy-quorum", "yes", "--leader-affinity-rate", "0") as cluster:
+        cluster[0].client().execute_command("KV.TOPOLOGY", "UPGRADE")
         race_on_one_key(cluster)
         use_everything(cluster)
         let_nodes_fail(cluster)

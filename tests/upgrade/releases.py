@@ -1,6 +1,6 @@
-"""Earlier releases, built from the repository's history, and nodes that can run them or today's code.
+"""The release before, built from the repository's history, and nodes that can run it or today's code.
 
-`python -m tests.upgrade.releases` builds them, so that tests which run side by side find them ready.
+`python -m tests.upgrade.releases` builds it, so that tests which run side by side find it ready.
 A release never changes, so its build is kept in the user's cache, where all clones find it.
 """
 
@@ -24,9 +24,6 @@ from tests.e2e.server import ROOT
 
 COMMITS = {version: commit for commit, version in VERSIONS.items()}
 BEFORE = VERSIONS[RELEASES[-1]]
-# The tests of what waits for a cluster version need the last release that cannot read it.
-BEFORE_VERSION_3 = "0.3.0"
-BEFORE_VERSION_4 = "0.4.0"
 COMPILER_VARIABLES = ("CC", "CFLAGS", "CPPFLAGS", "LDFLAGS", "LDSHARED")
 UNOPTIMIZED = Path(__file__).with_name("unoptimized")
 
@@ -70,20 +67,16 @@ def build_environment(release):
 
 
 class InstalledCluster(Cluster):
-    """Each node runs whatever is installed for it when it starts, at first `release`."""
-
-    def __init__(self, folder, *options, release=BEFORE, **named):
-        self.release = release
-        super().__init__(folder, *options, **named)
+    """Each node runs whatever is installed for it when it starts, at first the release before."""
 
     def make_node(self, place, number, options):
         node = super().make_node(place, number, options)
         node.name, node.address = f"node {number}", f"{node.host}:{node.port}"
         node.program = place / "program"
-        node.program.symlink_to(checkout_of(self.release))
-        node.command = lambda: [
+        node.program.symlink_to(checkout_of(BEFORE))
+        node.command = lambda *more: [
             *node.inside, "env", f"PYTHONPATH={node.program}", sys.executable, "-P", "-m", "resp_kv", "serve",
-            "--port", str(node.port), "--dir", str(node.data), *node.options]
+            "--port", str(node.port), "--dir", str(node.data), *node.options, *more]
         return node
 
     def is_settled(self, client, state):
@@ -106,9 +99,5 @@ class InstalledCluster(Cluster):
         restart.wait_until_well(self[asked].address, "", as_json=False)
 
 
-if __name__ == "__main__":
-    if is_in_history(BEFORE):
-        checkout_of(BEFORE)
-    os.nice(19)                            # CI needs the older ones last, so they get what tests leave idle
-    for older in filter(is_in_history, (BEFORE_VERSION_4, BEFORE_VERSION_3)):
-        checkout_of(older)
+if __name__ == "__main__" and is_in_history(BEFORE):
+    checkout_of(BEFORE)

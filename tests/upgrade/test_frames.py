@@ -1,4 +1,4 @@
-"""The frames of each release from 0.2.0 on, as it has sent them (record_frames.py), mean the same today."""
+"""The frames of the release before, as it has sent them (record_frames.py), mean the same today."""
 
 import json
 import re
@@ -9,27 +9,22 @@ import pytest
 from cluster.bus.wire import frame_of, split_frame
 from resp_kv.shell.cluster.handshake import PROOF_BYTES, Greeting, Identity
 from tests.e2e.cluster import SECRET
-from tests.e2e.released.release import VERSIONS
 from tests.upgrade import frames
 from tests.upgrade.releases import BEFORE
 
 HERE = Path(__file__).parent
 NEWER_KINDS = {"0.5.0": ""}                # which that release cannot have sent
-RECORDINGS = {version: list(map(json.loads, (HERE / f"frames-{version}.jsonl").read_text().splitlines()))
-              for version in VERSIONS.values() if version != "0.1.0"}
+RECORDING = list(map(json.loads, (HERE / f"frames-{BEFORE}.jsonl").read_text().splitlines()))
 
 
-@pytest.mark.parametrize("recorded", [
-    pytest.param(recorded, id=f"{version} {recorded['shape']}")
-    for version, recording in RECORDINGS.items() for recorded in recording])
+@pytest.mark.parametrize("recorded", RECORDING, ids=lambda recorded: recorded["shape"])
 def test_a_frame_is_read_and_written_as_it_was(recorded):
     frame = bytes.fromhex(recorded["bytes"])
     assert frames.read(frame) == (recorded["meaning"], frame)
 
 
-@pytest.mark.parametrize("version", RECORDINGS)
-def test_the_handshake_has_the_same_bytes(version):
-    said = [bytes.fromhex(recorded["bytes"]) for recorded in RECORDINGS[version][:4]]
+def test_the_handshake_has_the_same_bytes():
+    said = [bytes.fromhex(recorded["bytes"]) for recorded in RECORDING[:4]]
     hello, nonce, *proofs = [split_frame(frame)[4] for frame in said]
     opening, accepting = [Identity(**json.loads(body[PROOF_BYTES:])) for body in proofs]
     opener, acceptor = Greeting(SECRET.encode(), opens=True), Greeting(SECRET.encode(), opens=False)
@@ -43,4 +38,4 @@ def test_the_handshake_has_the_same_bytes(version):
 def test_each_kind_of_the_manual_is_recorded():
     manual = (HERE.parents[1] / "docs/internals/wire-format.md").read_text().partition("## Kinds")[2]
     kinds = set(re.findall(r"^\| `(.)` \|", manual, re.MULTILINE)) - set(NEWER_KINDS.get(BEFORE, ""))
-    assert len(kinds) > 30 and kinds <= {recorded["shape"][0] for recorded in RECORDINGS[BEFORE]}
+    assert len(kinds) > 30 and kinds <= {recorded["shape"][0] for recorded in RECORDING}

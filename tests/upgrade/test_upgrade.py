@@ -1,4 +1,4 @@
-"""`make test-upgrade`: three nodes of a real earlier release are upgraded one by one under load."""
+"""`make test-upgrade`: three nodes of the real release before are upgraded one by one under load."""
 
 import contextlib
 import json
@@ -7,19 +7,13 @@ import shutil
 import pytest
 import redis
 
-from cluster.placement.cluster_version import NEWEST
+from cluster.placement.cluster_version import NEWEST, OLDEST
 from resp_kv import __version__
 from tests.e2e import forking
+from tests.e2e.released.patches import format_of
 from tests.e2e.server import ROOT, eventually
-from tests.upgrade.loads import AcrossSlots, Loads, LongDocument, LongText
-from tests.upgrade.releases import (
-    BEFORE,
-    BEFORE_VERSION_3,
-    BEFORE_VERSION_4,
-    InstalledCluster,
-    checkout_of,
-)
-from tests.upgrade.test_patches import has_patches
+from tests.upgrade.loads import Loads
+from tests.upgrade.releases import BEFORE, InstalledCluster, checkout_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 LARGE = {b"field %d" % number: b"\xff%d" % number for number in range(5000)}
@@ -30,7 +24,6 @@ class Upgrade:
 
     def __init__(self, cluster, loads):
         self.cluster, self.loads = cluster, loads
-        self.old = cluster.release
 
     @contextlib.contextmanager
     def away(self, number, what):
@@ -74,28 +67,28 @@ class Upgrade:
         return json.loads(done.stdout)
 
 
-@pytest.mark.parametrize(("release", "options", "databases", "cluster_version"), [
-    pytest.param(BEFORE, (), (0, 1), 4, id="spread and whole"),
-    pytest.param(BEFORE, ("--cluster-standalone", "yes"), (0,), 4, id="standalone"),
-    pytest.param(BEFORE, ("--cluster-version", "1"), (0, 1), 1, id="never raised"),
-    pytest.param(BEFORE_VERSION_3, (), (0, 1), 2, id="two releases are skipped"),
-    pytest.param(BEFORE_VERSION_4, (), (0, 1), 3, id="a release is skipped", marks=pytest.mark.long)])
-def test_upgrade_go_back_upgrade_again_and_raise_the_version(tmp_path, release, options, databases,
-                                                             cluster_version):
-    """A cluster that has never run `cluster upgrade` is still at the version of 0.2.0."""
-    with InstalledCluster(tmp_path, "--cluster-partitions", "32", "--cluster-unknown-outcome", "disconnect",
-                          *options, release=release) as cluster:
+@pytest.mark.parametrize(("options", "databases", "is_full"), [
+    pytest.param((), (0, 1), False, id="small"),
+    pytest.param((), (0, 1), True, id="spread and whole", marks=pytest.mark.long),
+    pytest.param(("--cluster-standalone", "yes"), (0,), True, id="standalone", marks=pytest.mark.long)])
+def test_upgrade_go_back_upgrade_again_and_raise_the_version(tmp_path, options, databases, is_full):
+    """At full size all nodes go back, and some lose their disks."""
+    with InstalledCluster(tmp_path, "--cluster-partitions", "32" if is_full else "4", *options,
+                          "--cluster-unknown-outcome", "disconnect") as cluster:
         for database in databases:
             cluster[0].client(db=database).hset("large", mapping=LARGE)
-        long_value = LongDocument if cluster_version >= 3 else LongText
-        more = [AcrossSlots] if cluster_version >= 4 else []
-        with Loads(cluster.nodes, databases, long_value, more) as loads:
+        with Loads(cluster.nodes, databases, is_light=not is_full) as loads:
             upgrade = Upgrade(cluster, loads)
             loads.go_on()
-            upgrade_and_go_back(upgrade, cluster_version)
-            upgrade_with_faults(upgrade)
-            assert any(map(has_patches, cluster.nodes)) == (cluster_version >= 3)
+            if is_full:
+                upgrade_and_go_back(upgrade)
+                upgrade_with_faults(upgrade)
+            else:
+                upgrade_while_one_goes_back(upgrade)
+            assert any(format_of(log) == 2 for log in tmp_path.glob("node*/data/*.log")), "no patches"
             raise_the_version(upgrade)
+            if is_full:
+                upgrade.kill(1, __version__, loses_disk=True)
         assert loads.errors() == []
         for node in cluster.nodes:
             loads.check(node)
@@ -105,26 +98,40 @@ def test_upgrade_go_back_upgrade_again_and_raise_the_version(tmp_path, release, 
               "the clients of the other nodes saw no error")
 
 
-def upgrade_and_go_back(upgrade, cluster_version):
+def upgrade_while_one_goes_back(upgrade):
+    upgrade.restart(0, __version__)
+    check_progress(upgrade, 1)
+    upgrade.kill(0, BEFORE)
+    for number in range(3):
+        upgrade.kill(number, __version__)
+    check_progress(upgrade, 3)
+
+
+def upgrade_and_go_back(upgrade):
     for number in range(3):
         upgrade.restart(number, __version__)
-        shown = upgrade.status()
-        assert shown["cluster_version"] == cluster_version
-        assert [node["version"] for node in shown["nodes"]].count(upgrade.old) == 2 - number
-        if number < 2:
-            assert upgrade.cluster[2].address in shown["next_step"]
-            assert "needs a newer release on" in upgrade.tool("cluster", "upgrade").stderr
-    assert "cluster upgrade" in shown["next_step"]
-    upgrade.restart(2, upgrade.old)
-    upgrade.kill(1, upgrade.old)
-    upgrade.restart(0, upgrade.old)
+        check_progress(upgrade, number + 1)
+    upgrade.restart(2, BEFORE)
+    upgrade.kill(1, BEFORE)
+    upgrade.restart(0, BEFORE)
+
+
+def check_progress(upgrade, upgraded):
+    shown = upgrade.status()
+    assert shown["cluster_version"] == OLDEST
+    assert [node["version"] for node in shown["nodes"]].count(BEFORE) == 3 - upgraded
+    if upgraded < 3:
+        assert upgrade.cluster[2].address in shown["next_step"]
+        assert "needs a newer release on" in upgrade.tool("cluster", "upgrade").stderr
+    else:
+        assert "cluster upgrade" in shown["next_step"]
 
 
 def upgrade_with_faults(upgrade):
     """Nodes of each release refill one of the other."""
     upgrade.kill(0, __version__, loses_disk=True)
     upgrade.restart(1, __version__)
-    upgrade.kill(2, upgrade.old, loses_disk=True)
+    upgrade.kill(2, BEFORE, loses_disk=True)
     upgrade.restart(2, __version__)
 
 
@@ -136,11 +143,10 @@ def raise_the_version(upgrade):
     upgrade.loads.go_on()
     assert upgrade.status()["next_step"] is None
 
-    upgrade.install(1, upgrade.old)
+    upgrade.install(1, BEFORE)
     with pytest.raises(redis.ResponseError, match=f"keeps running.*needs cluster version {NEWEST}"):
         cluster[1].client().execute_command("KV.RESTART")
     upgrade.install(1, __version__)
     with cluster.newcomer("old") as newcomer:
         eventually(lambda: f"cluster version {NEWEST} is needed" in newcomer.log)
     assert len(upgrade.status()["nodes"]) == 3
-    upgrade.kill(1, __version__, loses_disk=True)

@@ -85,6 +85,11 @@ class ReleaseCluster(Cluster):
                 row["address"] == address and row["state"] == "down" for row in maps(link, "KV.NODES")))
 
 
+def files_in(folder):
+    """Return all that a folder holds, to be compared byte for byte."""
+    return {path: path.is_file() and path.read_bytes() for path in folder.rglob("*")}
+
+
 def ask(link, *words):
     """Return the reply with Latin-1 text in place of bytes, as JSON can hold it. An error fails the test."""
     reply = link.ask(*[str(word).encode("latin-1") for word in words])

@@ -5,7 +5,7 @@ import tarfile
 
 import pytest
 
-from cluster.placement.cluster_version import NEWEST
+from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.placement.keys import HINTS_FIRST
 from engine import Engine
 from resp_kv.cli.backups.target import Target
@@ -35,7 +35,6 @@ WITH_BACKUPS = RELEASES[1:]
 WITH_ARCHIVED_LOGS = RELEASES[3:]
 WITH_PATCHES = RELEASES[5:]
 WITH_CLUSTER_STATE = RELEASES[6:]          # test_released_cluster_state.py
-CLUSTER_VERSIONS = {"ae7cf418": 1, "b671f77f": 2, "c2faaff0": 3, "9b1d401b": 4}
 CLUSTERS = [*((release, "three-nodes") for release in RELEASES),
             *((release, "three-standalone") for release in RELEASES[2:])]
 PATCHED = [(release, name) for release in WITH_PATCHES
@@ -63,6 +62,11 @@ def stopped_cluster(folder, name):
     mode = STANDALONE if name == "three-standalone" else ()
     sharing = SHARING if (folder / "node0/data" / ACL_FILE).exists() else ()
     cluster = ReleaseCluster(TODAY, folder, *OPTIONS, *mode, *sharing, start=False)
+    use_ports(cluster)
+    return cluster
+
+
+def use_ports(cluster):
     ports = {json.loads((node.data / "node.json").read_text())["node_id"]: node.port
              for node in cluster.nodes}
     for node in cluster.nodes:
@@ -70,7 +74,20 @@ def stopped_cluster(folder, name):
         for member in document["members"]:
             member |= {"port": ports[member["node_id"]], "bus_port": ports[member["node_id"]] + 10_000}
         (node.data / "cluster.json").write_text(json.dumps(document))
-    return cluster
+
+
+def absent(cluster, *numbers):
+    """Return the options with which a node raises its folder without these members."""
+    return "--cluster-absent-members", " ".join(f"127.0.0.1:{cluster[number].port}" for number in numbers)
+
+
+def sample(cases, *kept):
+    """Return the cases of a test. Only the `kept` ones run in CI, and all of them before a release."""
+    cases = [case if isinstance(case, tuple) else (case,) for case in cases]
+    names = ["-".join(case) for case in cases]
+    assert set(kept) <= set(names)
+    return [pytest.param(*case, marks=() if name in kept else pytest.mark.long)
+            for case, name in zip(cases, names)]
 
 
 def assert_whole(node, recorded):
@@ -119,7 +136,7 @@ def test_a_single_node_opens_whole(release, tmp_path):
         assert_takes_writes(node)
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", sample(RELEASES, "4d75ed3", "c2faaff0"))
 def test_a_single_node_becomes_a_cluster(release, tmp_path):
     """The files of a single node know no partitions, so one release is enough for the default number."""
     partitions = () if release == RELEASES[-1] else FEW_PARTITIONS
@@ -129,8 +146,7 @@ def test_a_single_node_becomes_a_cluster(release, tmp_path):
         assert_takes_writes(cluster[2])
 
 
-@pytest.mark.parametrize("release", [RELEASES[0], *(pytest.param(release, marks=pytest.mark.long)
-                                                    for release in RELEASES[1:])])
+@pytest.mark.parametrize("release", sample(RELEASES, "aec4b5b"))
 def test_a_single_node_becomes_a_standalone_cluster(release, tmp_path):
     expected = unpack(release, "one-node", tmp_path)
     with ReleaseCluster(TODAY, tmp_path, *OPTIONS, *STANDALONE) as cluster:
@@ -153,11 +169,12 @@ def test_a_killed_cluster_opens_whole_after_a_reboot(tmp_path):
         assert_takes_writes(cluster[1])
 
 
-@pytest.mark.parametrize(("release", "name"), CLUSTERS)
+@pytest.mark.parametrize(("release", "name"), sample(
+    CLUSTERS, *[f"{release}-three-nodes" for release in RELEASES], "b671f77f-three-standalone"))
 def test_a_cluster_opens_whole_and_delivers_its_hints(release, name, tmp_path):
     expected = unpack(release, name, tmp_path)
     with stopped_cluster(tmp_path, name) as cluster:
-        cluster[0].start()
+        cluster[0].start(*absent(cluster, 1, 2))
         cluster.kill(0)                    # what its first start has written must open, too
         cluster[0].start(wait=False)
         cluster.start(1)
@@ -184,18 +201,19 @@ def test_a_cluster_opens_whole_and_delivers_its_hints(release, name, tmp_path):
         assert "Traceback" not in "".join(node.log for node in cluster.nodes)
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", sample(RELEASES, "aec4b5b", "db749e9d"))
 def test_a_majority_can_change_the_topology_while_a_node_has_not_come_back(release, tmp_path):
     expected = unpack(release, "three-nodes", tmp_path)
     with stopped_cluster(tmp_path, "three-nodes") as cluster:
         cluster[0].start(wait=False)
-        cluster.start(1)
+        cluster.start(1, *absent(cluster, 2))
         wait_for_unfinished(cluster[1], expected)
         assert_whole(cluster[1], expected["end"])
         assert ask(cluster[0].link(), "KV.WEIGHT", f"127.0.0.1:{cluster[0].port}", 2) == "OK"
 
 
-@pytest.mark.parametrize(("release", "name"), [each for each in CLUSTERS if each[0] in RELEASES[2:]])
+@pytest.mark.parametrize(("release", "name"), sample(
+    [each for each in CLUSTERS if each[0] in RELEASES[2:]], "9b1d401b-three-nodes"))
 def test_the_unfinished_transactions_of_a_fixture_are_only_in_one_commit_log(release, name, tmp_path):
     unfinished = unpack(release, name, tmp_path)["unfinished"]
     values = [reply.encode() for command, reply in unfinished if command[0] == "GET" and reply]
@@ -207,16 +225,17 @@ def test_the_unfinished_transactions_of_a_fixture_are_only_in_one_commit_log(rel
     assert [prefix for _, prefix in set(holders)] == [LOG_SLOTS]
 
 
-@pytest.mark.parametrize(("release", "name"), [each for each in CLUSTERS if each[0] in CLUSTER_VERSIONS])
-def test_a_cluster_keeps_its_version_until_that_is_raised_in_one_step(release, name, tmp_path):
+@pytest.mark.parametrize(("release", "name"), sample(
+    [each for each in CLUSTERS if each[0] in RELEASES[3:]], "ae7cf418-three-standalone"))
+def test_a_cluster_has_version_4_until_an_operator_raises_that(release, name, tmp_path):
     expected = unpack(release, name, tmp_path)
     with stopped_cluster(tmp_path, name) as cluster:
         cluster[0].start(wait=False)       # a majority without their holder may drop the unfinished entries
-        cluster.start(1)
+        cluster.start(1, *absent(cluster, 2))
         wait_for_unfinished(cluster[0], expected)
         cluster.mend()
         clients = cluster.clients()
-        assert {each.info("cluster")["cluster_version"] for each in clients} == {CLUSTER_VERSIONS[release]}
+        assert {each.info("cluster")["cluster_version"] for each in clients} == {OLDEST}
         assert ask(cluster[0].link(), "KV.TOPOLOGY", "UPGRADE") == NEWEST
         eventually(lambda: {each.info("cluster")["cluster_version"] for each in clients} == {NEWEST})
         cluster[1].restart()
@@ -232,7 +251,7 @@ def segments_in(backups):
             for backup in Target(str(backups)).backups()]
 
 
-@pytest.mark.parametrize(("release", "name"), PATCHED)
+@pytest.mark.parametrize(("release", "name"), sample(PATCHED, "c2faaff0-one-node"))
 def test_a_fixture_has_documents_and_its_logs_have_patches(release, name, tmp_path):
     replies = unpack(release, name, tmp_path)["end"]
     assert {command[1] for command, _ in replies if command[0] == "JSON.GET"} == set(DOCUMENTS)
@@ -241,7 +260,7 @@ def test_a_fixture_has_documents_and_its_logs_have_patches(release, name, tmp_pa
         assert has_patch_of(key, segments_in(tmp_path / "backups")[-1].values()), key
 
 
-@pytest.mark.parametrize(("release", "name"), PATCHED)
+@pytest.mark.parametrize(("release", "name"), sample(PATCHED, "c2faaff0-one-node"))
 def test_a_first_patch_has_changed_a_header_between_the_backups_around_the_flush(release, name, tmp_path):
     """Release 0.4.0 therefore took the second log for another history, and refused the time between them."""
     unpack(release, name, tmp_path)
@@ -266,8 +285,10 @@ def moments_of(release):
     return [moment for moment, releases in recorded.items() if release in releases]
 
 
-@pytest.mark.parametrize(("release", "moment"), [
-    (release, moment) for release in RELEASES for moment in moments_of(release)])
+@pytest.mark.parametrize(("release", "moment"), sample(
+    [(release, moment) for release in RELEASES for moment in moments_of(release)],
+    "4d75ed3-backup", "db749e9d-backup", "ae7cf418-backup", "b671f77f-point", "c2faaff0-flush",
+    "9b1d401b-point"))
 def test_the_backup_of_a_single_node_is_restored(release, moment, tmp_path):
     expected = unpack(release, "one-node", tmp_path)
     replies = restore(tmp_path, expected, moment, tmp_path / "restored/data")
@@ -275,8 +296,10 @@ def test_the_backup_of_a_single_node_is_restored(release, moment, tmp_path):
         assert_whole(node, replies)
 
 
-@pytest.mark.parametrize(("release", "name", "moment"), [
-    (release, name, moment) for release, name in CLUSTERS for moment in moments_of(release)])
+@pytest.mark.parametrize(("release", "name", "moment"), sample(
+    [(release, name, moment) for release, name in CLUSTERS for moment in moments_of(release)],
+    "db749e9d-three-standalone-backup", "ae7cf418-three-nodes-point", "b671f77f-three-standalone-backup",
+    "c2faaff0-three-nodes-flush", "9b1d401b-three-nodes-backup"))
 def test_the_backup_of_a_cluster_is_restored(release, name, moment, tmp_path):
     expected = unpack(release, name, tmp_path)
     replies = restore(tmp_path, expected, moment, tmp_path / "restored", "--port", free_port(3))

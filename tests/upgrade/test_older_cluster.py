@@ -1,0 +1,112 @@
+"""Today's nodes beside a running cluster below version 4, which 0.5.0 plays on the folders of 0.3.0."""
+
+import pytest
+import redis
+
+from cluster.placement.cluster_version import OLDEST
+from resp_kv.shell.cluster.handshake import TWO_WAYS
+from tests.e2e import forking
+from tests.e2e.process_group import Group
+from tests.e2e.released.release import files_in
+from tests.e2e.released.test_released_data import (
+    OPTIONS,
+    absent,
+    assert_whole,
+    unpack,
+    use_ports,
+    wait_for_unfinished,
+)
+from tests.e2e.server import ROOT, eventually
+from tests.upgrade.releases import BEFORE, COMMITS, InstalledCluster, checkout_of
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
+
+
+@pytest.fixture
+def older(tmp_path):
+    """Return the stopped cluster, and the replies that it must give."""
+    expected = unpack(COMMITS["0.3.0"], "three-nodes", tmp_path)
+    with InstalledCluster(tmp_path, *OPTIONS, start=False) as cluster:
+        use_ports(cluster)
+        yield cluster, expected
+
+
+def assert_refuses(node, *options):
+    before = files_in(node.data)
+    node.log_file.write_text("")
+    node.start(*options, wait=False)
+    assert node.process.wait(120) == 1 and TWO_WAYS in node.log, node.log
+    assert files_in(node.data) == before
+
+
+def test_a_new_node_refuses_and_the_release_before_goes_on_to_version_4(older):
+    cluster, expected = older
+    cluster[0].start(wait=False)
+    cluster.start(1)
+    wait_for_unfinished(cluster[0], expected)
+    cluster.install(1, ROOT)
+    with pytest.raises(redis.ResponseError, match="keeps running.*Either run"):
+        cluster[1].client().execute_command("KV.RESTART")
+
+    cluster.install(2, ROOT)
+    assert_refuses(cluster[2])
+    assert_refuses(cluster[2], *absent(cluster, 0, 1))
+    (cluster[2].data / "cluster-version").write_text(f"{OLDEST}\n")
+    assert_refuses(cluster[2])
+    (cluster[2].data / "cluster-version").unlink()
+    newcomer = cluster.newcomer("empty")
+    newcomer.program.unlink()
+    newcomer.program.symlink_to(ROOT)
+    assert_refuses(newcomer)
+
+    cluster.install(2, checkout_of(BEFORE))
+    cluster.start(2)
+    missed = (cluster[2].data / "cluster.json").read_bytes()
+    eventually(lambda: forking.run("cluster", "upgrade", "--at", cluster[0].address).returncode == 0)
+    cluster.kill(2)
+    (cluster[2].data / "cluster.json").write_bytes(missed)     # as if it had died right after its promise
+    cluster.install(2, ROOT)
+    cluster.start(2)
+    assert_whole(cluster[2], expected["end"])
+    assert len(cluster[0].client().execute_command("KV.NODES")) == 3
+
+
+def test_a_new_node_refuses_while_raising_the_version_is_interrupted(older):
+    cluster, _ = older
+    for node in cluster.nodes:
+        (node.data / "cluster-version").write_text(f"{OLDEST}\n")
+    cluster[0].start()
+    cluster.install(1, ROOT)
+    assert_refuses(cluster[1])
+
+
+def test_an_absent_member_is_kept_out_until_it_has_the_new_release(older):
+    cluster, expected = older
+    for number in range(2):
+        cluster.install(number, ROOT)
+    cluster[0].start(wait=False)
+    cluster.start(1, *absent(cluster, 2))
+    wait_for_unfinished(cluster[0], expected)
+
+    cluster[2].start()
+    eventually(lambda: "Install the new release there" in cluster[2].log)
+    assert cluster[0].client().set("written meanwhile", 1)
+    with pytest.raises(redis.ResponseError):
+        cluster[2].client().get("written meanwhile")
+    assert cluster[0].client().delete("written meanwhile")
+
+    cluster.kill(2)
+    cluster.install(2, ROOT)
+    cluster.start(2)
+    assert_whole(cluster[2], expected["end"])
+
+
+def test_the_processes_of_a_server_are_raised_together(tmp_path):
+    with Group(tmp_path, "cluster-version 3", "cluster-partitions 8", release=checkout_of(BEFORE)) as group:
+        eventually(lambda: group.own(1).info("cluster").get("cluster_state") == "ok")
+        group.own(1).set("kept", 1)
+        group.install(ROOT)
+        group.restart()
+        assert [client.info("cluster")["cluster_version"] for client in group.each()] == [OLDEST] * 2
+        assert group.own(2).get("kept") == "1"
+        eventually(lambda: group.sharing() == ["yes"] * 2)

@@ -42,7 +42,7 @@ def checkout_of(release):
     folder.mkdir(parents=True, exist_ok=True)
     with open(folder / f"{release}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)   # several workers of a test run may ask at once
-        return tree(folder, COMMITS[release], build_environment(release))
+        return tree(folder, COMMITS[release], build_environment())
 
 
 def builds_folder():
@@ -58,11 +58,9 @@ def builds_folder():
     return ROOT / "build" / "releases" / name
 
 
-def build_environment(release):
-    """With today's flags, the release before finds its unchanged modules in the caches of today's build. An
-    older one has to compile them all, and optimizing them would take longer than its tests do."""
-    if release == BEFORE:
-        return os.environ
+def build_environment():
+    """Few of its modules are in the caches of today's build, because a changed .pxd file reaches most. And
+    optimizing them would take longer than its tests do."""
     return os.environ | {"CC": f'"{UNOPTIMIZED}" {os.environ.get("CC", "cc")}'}
 
 

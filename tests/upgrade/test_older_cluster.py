@@ -6,6 +6,7 @@ import redis
 from cluster.placement.cluster_version import OLDEST
 from resp_kv.shell.cluster.handshake import TWO_WAYS
 from tests.e2e import forking
+from tests.e2e.cluster import accepted
 from tests.e2e.process_group import Group
 from tests.e2e.released.release import files_in
 from tests.e2e.released.test_released_data import (
@@ -103,10 +104,9 @@ def test_an_absent_member_is_kept_out_until_it_has_the_new_release(older):
 
 def test_the_processes_of_a_server_are_raised_together(tmp_path):
     with Group(tmp_path, "cluster-version 3", "cluster-partitions 8", release=checkout_of(BEFORE)) as group:
-        eventually(lambda: group.own(1).info("cluster").get("cluster_state") == "ok")
-        group.own(1).set("kept", 1)
+        eventually(lambda: accepted(lambda: group.own(1).set("kept", 1)))
         group.install(ROOT)
         group.restart()
         assert [client.info("cluster")["cluster_version"] for client in group.each()] == [OLDEST] * 2
-        assert group.own(2).get("kept") == "1"
+        assert eventually(lambda: accepted(lambda: group.own(2).get("kept"))) == "1"
         eventually(lambda: group.sharing() == ["yes"] * 2)

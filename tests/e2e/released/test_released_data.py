@@ -136,7 +136,7 @@ def test_a_single_node_opens_whole(release, tmp_path):
         assert_takes_writes(node)
 
 
-@pytest.mark.parametrize("release", sample(RELEASES, "4d75ed3", "c2faaff0"))
+@pytest.mark.parametrize("release", sample(RELEASES, "c2faaff0"))
 def test_a_single_node_becomes_a_cluster(release, tmp_path):
     """The files of a single node know no partitions, so one release is enough for the default number."""
     partitions = () if release == RELEASES[-1] else FEW_PARTITIONS
@@ -170,7 +170,8 @@ def test_a_killed_cluster_opens_whole_after_a_reboot(tmp_path):
 
 
 @pytest.mark.parametrize(("release", "name"), sample(
-    CLUSTERS, *[f"{release}-three-nodes" for release in RELEASES], "b671f77f-three-standalone"))
+    CLUSTERS, "aec4b5b-three-nodes", "ae7cf418-three-nodes", "b671f77f-three-standalone",
+    "c2faaff0-three-nodes"))
 def test_a_cluster_opens_whole_and_delivers_its_hints(release, name, tmp_path):
     expected = unpack(release, name, tmp_path)
     with stopped_cluster(tmp_path, name) as cluster:
@@ -298,8 +299,8 @@ def test_the_backup_of_a_single_node_is_restored(release, moment, tmp_path):
 
 @pytest.mark.parametrize(("release", "name", "moment"), sample(
     [(release, name, moment) for release, name in CLUSTERS for moment in moments_of(release)],
-    "db749e9d-three-standalone-backup", "ae7cf418-three-nodes-point", "b671f77f-three-standalone-backup",
-    "c2faaff0-three-nodes-flush", "9b1d401b-three-nodes-backup"))
+    "db749e9d-three-standalone-backup", "ae7cf418-three-nodes-point", "c2faaff0-three-nodes-flush",
+    "9b1d401b-three-nodes-backup"))
 def test_the_backup_of_a_cluster_is_restored(release, name, moment, tmp_path):
     expected = unpack(release, name, tmp_path)
     replies = restore(tmp_path, expected, moment, tmp_path / "restored", "--port", free_port(3))

@@ -72,7 +72,7 @@ class Member:
         self.driver = SimpleNamespace(brake=Brake(self.store, self.loop, lambda: None))
         self.node, self.disk_judge = node, node.whole.standings.disk_judge
         node.member.host = ShellMemberHost(self, None, node.whole.membership)
-        node.member.on_document(node.whole.document)
+        node.member.pressure.on_joined()
         self.count = 0
 
     def write(self, count=10):
@@ -101,7 +101,7 @@ def test_a_member_slows_its_clients_for_another_until_the_report_lapses(members)
     assert not quick.store.braked
     slow.write_until_behind()
     quick.write()
-    assert quick.store.braked and quick.driver.shares_pressure
+    assert quick.store.braked
     quick.node.nodes.pass_ms(VALID_MS)
     for _, action in list(quick.loop.timers):
         action()

@@ -37,7 +37,6 @@ cdef class Envelope:
 cdef class Envelopes:
     cdef dict by_key, by_name              # the Envelopes, and their Enclosures
     cdef readonly uint64_t held_bytes      # of their values
-    cdef public bint are_quoted            # values may be logged as ranges of them
     cdef PatchWriter finder
     cdef Enclosure find(self, const Entry* e)
     cdef bint describe(self, Envelope envelope, PatchWriter out, Memtable active,

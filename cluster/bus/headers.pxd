@@ -14,7 +14,7 @@ cdef packed struct WriteHeader:            # WRITE and BUNDLE
     uint64_t hlc, actor, deadline_ms, annotation
     uint32_t unheard                       # with INSISTS: the positions that have not answered yet
     uint32_t since
-    uint16_t level                         # of a plain write; 0 from release 0.3.0
+    uint16_t level                         # of a plain write
     uint16_t silent                        # with INSISTS: the positions that were waited for in vain
     uint8_t flags, status
 

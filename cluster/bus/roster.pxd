@@ -32,7 +32,6 @@ cdef class Roster:
     cdef uint32_t[SLOTS] demoted             # by partition: the positions that rank last
     cdef readonly uint64_t demotions         # how often those have changed
     cdef public object centre_relay          # passes long frames on within other data centres
-    cdef public bint orders_centres          # the cluster version is ONE_LOG_ACROSS_CENTRES, or later
     cdef public object on_whole_write        # see `note_write`
     cdef uint64_t[256][2] noted_until_ms     # by physical database, and by whether the level is local
     cdef uint64_t[256] local_until_ms        # by physical database: see `has_local_writers`

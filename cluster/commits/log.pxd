@@ -28,7 +28,6 @@ cdef class Slots:
     cdef int capacity, first_free, stale_count
     cdef dict found                        # group -> [(slot, head), ...]: the entries of the last process
     cdef bint has_full_peers               # another member's disk is full (full_disks.py)
-    cdef bint omits_bodies                 # the cluster version allows APPLY frames (chosen_entries.pyx)
     cdef int add(self, uint64_t stamp, bytes body) except -1
     cdef bytes read_parts(self, int slot, bytes record)
     cdef int fill(self, bytes body, Py_ssize_t versions) except -1

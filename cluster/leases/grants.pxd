@@ -3,7 +3,7 @@
 from libc.stdint cimport uint64_t
 
 cdef enum:
-    LEASE_MS = 400             # among near nodes, and before cluster version 4
+    LEASE_MS = 400             # among near nodes
     LEASE_MS_MAX = 1000        # a write that waits for so long at a distance still ends within its time-out
     ANYBODY = 0xFFFF           # who has to hear of a write: every replica, since this one knows no better
     UNDECIDED = 0xFFFE         # instead: the replica counts only after an election (commits/fence.py)

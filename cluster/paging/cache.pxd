@@ -11,7 +11,6 @@ cdef class PageCache:
     cdef object entries
     cdef readonly int64_t bytes
     cdef public int64_t bytes_max, whole_bytes_max
-    cdef public bint allows_inventories    # directories may store them
     cdef int64_t trimmed_bytes             # `bytes` after the last `trim`
     cdef readonly list discarded           # [(weight, items), ...] that `trim` has yet to free
     cdef int64_t discarded_bytes

@@ -44,7 +44,6 @@ cdef class Reads(Course):
     cdef Leases leases
     cdef Clock clock
     cdef dict held                          # number of a request -> its value, from Environment.hold
-    cdef public bint offers_values          # the cluster version allows the status SAME
     cdef readonly uint64_t begun, repairs
     cdef readonly bint is_cold              # the last `look` ended at a block that is on the disk
     cdef int read(self, bytes key, int level, uint32_t timeout_ms, Sink sink, uint8_t flags) except -1

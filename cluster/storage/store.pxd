@@ -23,7 +23,7 @@ cdef struct Quotation:         # a part of a record that is a later value of ano
 
 
 cdef class Store:
-    cdef readonly size_t patched_bytes_min     # of a value that may be logged or sent as a patch; 0: none may
+    cdef readonly size_t patched_bytes_min     # of a value that may be logged or sent as a patch
     cdef public uint64_t admitted_bytes        # of clients' write commands, until the owner resets it
     cdef public bint is_full               # the disk has room only for writes that remove data
     cdef public bint was_full              # it is, or has been lately: garbage should go sooner than usual

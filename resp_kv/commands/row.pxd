@@ -22,7 +22,6 @@ cpdef enum Trait:
     KEY_BY_KEY = 16        # reads each of its keys by itself
     KEYLESS = 32           # names no key, and may stand in a transaction that another node runs
     BY_SHA = 64            # names a script by its digest
-    GATED = 128            # it or one of its options waits for the cluster version: see version_gate.py
 
 # Its argument is a Call. Naming that type here would make all who know rows depend on the storage classes.
 ctypedef int (*Body)(object call) except -1

@@ -32,7 +32,6 @@ class ShellMemberHost:
 
     def report_pressure_to(self, report: Callable[[float], None]) -> None:
         self.server.driver.brake.on_pressure = report
-        self.server.driver.shares_pressure = True
 
     def delay_writes(self, usec_per_kib: float) -> None:
         self.server.driver.brake.others_usec_per_kib = usec_per_kib

@@ -23,7 +23,6 @@ cdef class Links(Turns):
     cdef EngineStore store
     cdef object background, loop
     cdef public bint sync_always
-    cdef public bint shares_pressure               # so the brake holds no link (member/pressure.py)
     cdef public Coordinator coordinator            # None: this node is on its own
     cdef public object peers
     cdef uint64_t part_writes                      # of the store, as `log_clock` has last seen them

@@ -179,7 +179,7 @@ cdef class Links(Turns):
     cdef bint has_room(self) except -1:
         """Whether versions of other nodes may come in; a store that refuses says so in its answers."""
         try:
-            if self.store.braked and self.store.first is None and self.shares_pressure:
+            if self.store.braked and self.store.first is None:
                 return self.engine.write_room() != 0       # the nodes of the clients slow down
             return self.store.room() != 0
         except (StoreError, WriteRefused):

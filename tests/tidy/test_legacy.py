@@ -2,8 +2,6 @@
 
 import re
 
-import pytest
-
 from cluster.placement import cluster_version
 from cluster.placement.cluster_version import NEWEST, OLDEST
 from tests.tidy.test_arrows import OURS, ROOT, imports_of, sources
@@ -32,20 +30,21 @@ def test_no_gate_outlives_the_version_below_it():
     assert [name for name, version in GATES.items() if not OLDEST < version <= NEWEST] == []
 
 
-@pytest.mark.parametrize("path", LEGACY, ids=str)
-def test_a_legacy_module_serves_an_older_version_that_is_still_spoken(path):
-    served = re.search(r"[Ss]erves cluster versions? (\d+)", header_of(path))
-    assert served, "its header has to say: Serves cluster version N"
-    assert OLDEST <= int(served[1]) < NEWEST, "delete it, with all that its header names"
+def test_a_legacy_module_serves_an_older_version_that_is_still_spoken():
+    for path in LEGACY:
+        served = re.search(r"[Ss]erves cluster versions? (\d+)", header_of(path))
+        assert served, f"the header of {path} has to say: Serves cluster version N"
+        assert OLDEST <= int(served[1]) < NEWEST, f"delete {path}, with all that its header names"
 
 
-@pytest.mark.parametrize("path", LEGACY, ids=str)
-def test_a_legacy_module_names_the_files_that_use_it(path):
-    name = ".".join(path.with_suffix("").parts).removesuffix(".__init__")
-    users = [user for user in CURRENT
-             if any(f"{imported}.".startswith(f"{name}.") for imported in imports_of(ROOT / user))]
-    removed = header_of(path).partition("Remove with it:")[2]
-    assert [str(user) for user in users if user.name not in removed] == [], "name them after: Remove with it:"
+def test_a_legacy_module_names_the_files_that_use_it():
+    for path in LEGACY:
+        name = ".".join(path.with_suffix("").parts).removesuffix(".__init__")
+        users = [user for user in CURRENT
+                 if any(f"{imported}.".startswith(f"{name}.") for imported in imports_of(ROOT / user))]
+        removed = header_of(path).partition("Remove with it:")[2]
+        unnamed = [str(user) for user in users if user.name not in removed]
+        assert unnamed == [], f"name them in {path} after: Remove with it:"
 
 
 def test_elsewhere_an_older_version_gets_one_line():

@@ -13,6 +13,7 @@ import ctypes
 import gc
 import json
 import os
+import pkgutil
 import signal
 import subprocess
 import sys
@@ -51,16 +52,18 @@ def run(*words, timeout=120, **how):
 class ForkedProcess:
     """What the tests use of a subprocess.Popen. `command` begins with PROGRAM. What it prints is appended to
     the files `output` and `errors`. It runs in the network `namespace` of this name, if one is given.
-    A node that `is_new` has never been a member, and may hurry with its founding."""
+    A node that `is_new` has never been a member, and may hurry with its founding. `first` is
+    ("module:function", arguments...), which the process calls before the program."""
 
-    def __init__(self, command, output, errors, namespace=None, *, env=None, cwd=ROOT, is_new=False):
+    def __init__(self, command, output, errors, namespace=None, *, env=None, cwd=ROOT, is_new=False,
+                 first=()):
         self.args, self.returncode = command, None
         environment = dict(env or os.environ)
         kind = "server" if command[len(PROGRAM)] == "serve" else "tools"
         self.kind = kind, *[environment.get(name, "") for name in READ_AT_START]
         self.pid = ask(self.kind, {"command": command, "environment": environment, "folder": str(cwd),
                                    "output": os.path.abspath(output), "errors": os.path.abspath(errors),
-                                   "namespace": namespace, "is_new": is_new})
+                                   "namespace": namespace, "is_new": is_new, "first": first})
 
     def poll(self):
         if self.returncode is None:
@@ -138,7 +141,7 @@ def hurry_founding():
     usual_tick, membership.tick = membership.tick, tick
 
 
-def become_program(command, environment, folder, namespace, output, errors, is_new):
+def become_program(command, environment, folder, namespace, output, errors, is_new, first):
     for number, (path, mode) in enumerate([(os.devnull, "rb"), (output, "ab"), (errors, "ab")]):
         with open(path, mode) as file:
             os.dup2(file.fileno(), number)
@@ -151,8 +154,23 @@ def become_program(command, environment, folder, namespace, output, errors, is_n
         begin_process()
     if is_new:
         hurry_founding()
+    if first:
+        pkgutil.resolve_name(first[0])(*first[1:])
     sys.orig_argv, sys.argv = command, command[len(PROGRAM) - 1:]
-    import_module("resp_kv.__main__").main()
+    try:
+        import_module("resp_kv.__main__").main()
+    except SystemExit as ending:
+        if sys.argv[1] != "serve" and isinstance(ending.code, int) and threading.active_count() == 1:
+            exit_quickly(ending.code)
+        raise
+
+
+def exit_quickly(code):
+    """Freeing all objects would copy the parent's pages, which costs more than most tools do."""
+    atexit._run_exitfuncs()
+    sys.stdout.flush()
+    sys.stderr.flush()
+    os._exit(code)
 
 
 def preload(kind):
@@ -162,6 +180,7 @@ def preload(kind):
     if kind == "tools":                    # Typer imports its validators when it first parses a command line
         command = import_module("typer.main").get_command(import_module("resp_kv.cli.app").app)
         command.make_context("resp-kv", ["status"])
+        import_module("typer.main").get_command = lambda _: command
     gc.freeze()
 
 

@@ -9,7 +9,7 @@ import typer
 from resp_kv.cli.app import app
 from tests.e2e import forking
 from tests.e2e.destructive.interrupting import run_interrupted
-from tests.e2e.destructive.scenarios import Backup
+from tests.e2e.destructive.scenarios import Backup, ImportFile, ImportServer, RestoreIntoServer
 from tests.e2e.destructive.site import content_of, files_in, succeed
 from tests.e2e.destructive.table import DESTRUCTIVE, HARMLESS
 
@@ -47,11 +47,14 @@ def test_run_twice(site, kind):
 
 
 def interruptions():
-    """CI has kill -9 at every moment, and SIGTERM where only a handler can make the repeat work."""
+    """CI has kill -9 at every moment, and SIGTERM where only a handler can make the repeat work. The
+    tools that write into a server share their moments, and each is killed at another one."""
+    shared = {ImportServer: "copying", ImportFile: "deleting", RestoreIntoServer: "staging"}
     for kind in SCENARIOS:
         for moment in kind.moments:
             for number in signal.SIGINT, signal.SIGTERM, signal.SIGKILL:
                 is_in_ci = number == signal.SIGKILL or (number, kind) == (signal.SIGTERM, Backup)
+                is_in_ci &= shared.get(kind, moment) == moment
                 yield pytest.param(kind, moment, number, id=f"{kind.__name__}-{moment}-{number.name}",
                                    marks=() if is_in_ci else pytest.mark.long)
 

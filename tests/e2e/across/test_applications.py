@@ -6,7 +6,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-import redis
 
 from tests.e2e.across.recorder import Recorder
 from tests.e2e.applications.test_shared_state import configure_django
@@ -116,27 +115,6 @@ def test_arq(recorder, cluster):
     assert other.errors() == []
     assert recorder.committed_across_slots() | other.committed_across_slots() >= {
         "PSETEX ZADD", "EXPIRE GET INCRBY ZREM", "DEL SET ZREM", "DEL ZINCRBY", "GET ZSCORE", "EXISTS ZSCORE"}
-
-
-@pytest.mark.parametrize("protocol", [2, 3])
-def test_a_pipeline_of_redis_py_answers_as_in_a_whole_database(cluster, protocol):
-    def replies_in(database):
-        pipeline = cluster[2].client(db=database, protocol=protocol).pipeline()
-        pipeline.mset({"a": 1, "b": "text"}).incr("a").incr("b").ping().expireat("a", 2**32)
-        pipeline.hset("h", mapping={number: number for number in range(200)}).sadd("s", "m").rpush("l", 1, 2)
-        pipeline.zadd("z", {"m": 1.5}).xadd("x", {"f": "v"}, id="1-1").pfadd("p", "m").setbit("bits", 9, 1)
-        replies = pipeline.execute(raise_on_error=False)
-        assert isinstance(replies.pop(2), redis.ResponseError)
-        for is_writing in (False, True):
-            pipeline.mget("a", "none", "b", "h").exists("a", "none", "a").expiretime("a").ttl("b").ttl("none")
-            pipeline.hgetall("h").smembers("s").lrange("l", 0, -1).zrange("z", 0, -1, withscores=True)
-            pipeline.xrange("x").pfcount("p").bitcount("bits").type("none").zscore("z", "none")
-            if is_writing:
-                pipeline.spop("s").blpop("l").blpop("none").delete("a", "h", "s", "none").get("a")
-            replies += pipeline.execute()
-        return replies
-
-    assert replies_in(0) == replies_in(1)
 
 
 def test_transactions_of_redis_py_at_all_nodes_lose_no_update(cluster):

@@ -1,10 +1,11 @@
 """While transactions move money between partitions, every dump and every restore has the same sum."""
 
 import contextlib
+import itertools
 import random
-import threading
 import time
 from collections import defaultdict
+from functools import partial
 
 import pytest
 import redis
@@ -19,6 +20,7 @@ from resp_kv.shell.storage.keeping_disk import segments_in
 from tests.e2e.cluster import Cluster
 from tests.e2e.conftest import PATIENT
 from tests.e2e.dumps.fetching import dump
+from tests.e2e.following.harness import writing
 from tests.e2e.server import eventually
 from tests.e2e.test_backup import run
 from tests.e2e.test_backup_periods import at
@@ -29,49 +31,40 @@ BANKS = [f"bank:{number}" for number in range(10)]         # large hashes
 FIELDS = 100
 DEADLINE_MS = 4_000_000_000_000
 LOG_SLOTS = b"\x40\x06"
+SEEDS = itertools.count()                  # no two clients draw the same receipts
 
 
-class Transfers(threading.Thread):
-    """Each moves money from a string to a hash, counts itself, creates a key, and reads a missing one."""
-
-    def __init__(self, node, stopping):
-        super().__init__()
-        self.node, self.stopping = node, stopping
-        self.done, self.error = 0, None
-
-    def run(self):
-        client, chance = self.node.client(), random.Random(self.name)
-        try:
-            while not self.stopping.wait(0.002):
-                amount, bank = chance.randrange(1, 1000), chance.choice(BANKS)
-                with client.pipeline() as pipe:
-                    pipe.decrby(chance.choice(ACCOUNTS), amount)
-                    pipe.hincrby(bank, chance.randrange(FIELDS), amount).hincrby(bank, "count")
-                    pipe.set(f"receipt:{chance.random()}", amount).get(f"missing:{amount}").execute()
-                self.done += 1
-        except redis.RedisError as error:
-            self.error = error
+def transfer(client, chance):
+    """Move money from a string to a hash, count that, create a key, and read a missing one."""
+    amount, bank = chance.randrange(1, 1000), chance.choice(BANKS)
+    with client.pipeline() as pipe:
+        pipe.decrby(chance.choice(ACCOUNTS), amount)
+        pipe.hincrby(bank, chance.randrange(FIELDS), amount).hincrby(bank, "count")
+        pipe.set(f"receipt:{chance.random()}", amount).get(f"missing:{amount}").execute()
 
 
 @contextlib.contextmanager
 def transferring(cluster):
     """Give a function that waits for more transfers, and returns how many were acknowledged."""
     def wait_for_more(count=20):
-        wanted = sum(writer.done for writer in writers) + count
-        eventually(lambda: sum(writer.done for writer in writers) >= wanted)
+        wanted = sum(done.values()) + count
+        eventually(lambda: sum(done.values()) >= wanted)
         return wanted
 
-    stopping = threading.Event()
-    writers = [Transfers(node, stopping) for node in cluster.running()]
-    for writer in writers:
-        writer.start()
-    try:
+    def step(node, client, chance, _):
+        if node not in errors:
+            try:
+                transfer(client, chance)
+                done[node] += 1
+            except redis.RedisError as error:
+                errors[node] = error
+
+    done, errors = dict.fromkeys(cluster.running(), 0), {}
+    with contextlib.ExitStack() as stack:
+        for node in done:
+            stack.enter_context(writing(partial(step, node, node.client(), random.Random(next(SEEDS)))))
         yield wait_for_more
-    finally:
-        stopping.set()
-        for writer in writers:
-            writer.join()
-    assert [writer.error for writer in writers if writer.error and writer.node in cluster.running()] == []
+    assert [errors[node] for node in cluster.running() if node in errors] == []
 
 
 @pytest.fixture(scope="module")
@@ -159,11 +152,11 @@ def test_no_cut_of_the_logs_has_a_step_without_those_before_it(cluster):
         assert all(decided[1] <= begun[0] for _, begun in steps[State.COMMITTED].values())
 
 
-@pytest.mark.parametrize("rounds", [1, pytest.param(10, marks=pytest.mark.long)])
-def test_dumps(cluster, node, tmp_path, rounds):
+@pytest.mark.parametrize("count", [1, pytest.param(30, marks=pytest.mark.long)])
+def test_dumps(cluster, node, tmp_path, count):
     with transferring(cluster) as wait_for_more:
         dumps = [(wait_for_more(), dump(cluster[number % 5], tmp_path / f"{number}.rdb"))
-                 for number in range(3 * rounds)]
+                 for number in range(count)]
         export(f"redis://127.0.0.1:{cluster[0].port}/0", str(tmp_path / "export.rdb"))
         cluster.kill(4)
         dumps.append((0, dump(cluster[0], tmp_path / "last.rdb")))

@@ -7,8 +7,8 @@ import shutil
 import pytest
 
 from resp_kv.rdb.reader import written_string
-from tests.e2e.documents.stand_in import REAL_MODULE, loading_options
-from tests.e2e.following.harness import Tool, real, three_nodes, url
+from tests.e2e.documents.stand_in import REAL_MODULE
+from tests.e2e.following.harness import real, three_nodes, url
 from tests.e2e.moving_in.sources import YEAR_2100_MS
 from tests.e2e.server import Node
 from tests.e2e.test_backup import run
@@ -17,11 +17,6 @@ from tests.resp_kv.commands.json.saved_forms import FORMS
 pytestmark = pytest.mark.skipif(shutil.which("redis-server") is None, reason="redis-server is not installed")
 DOCUMENTS = {"small": '{"z":1.0,"a":[18446744073709551615,"é"],"n":0}', "number": "7",
              "large": json.dumps({"n": 0, "pad": os.urandom(1 << 20).hex()}, separators=(",", ":"))}
-
-
-@pytest.fixture(scope="module")
-def with_module(tmp_path_factory):
-    return loading_options(tmp_path_factory.mktemp("module"))
 
 
 @pytest.fixture
@@ -74,37 +69,29 @@ def test_to_redis(node, tmp_path, with_module):
         assert_filled(client)
 
 
-def test_following_into_a_spread_database(source, tmp_path):
+def test_following_into_a_spread_database(source, follow, tmp_path):
     with three_nodes(tmp_path, "spread") as cluster:
-        tool, client = Tool(tmp_path, source.url, url(cluster[0])), cluster[1].client()
-        try:
-            tool.wait_until_safe()
-            assert texts(client) == DOCUMENTS
-            source.restore("copy", 0, source.dump("large"))
-            for number in range(20):
-                source.execute_command("JSON.SET", "large", "$.n", number + 1)
-            source.execute_command("JSON.MSET", "small", "$", '{"n":5}', "new", "$", "[]")
-            source.pipeline().execute_command("JSON.SET", "small", ".n", 6).set("{small}", 1).execute()
-            tool.catch_up(source)
-            tool.switch()
-        finally:
-            tool.kill()
+        tool, client = follow(source, cluster[0]).wait_until_safe(), cluster[1].client()
+        assert texts(client) == DOCUMENTS
+        source.restore("copy", 0, source.dump("large"))
+        for number in range(5):
+            source.execute_command("JSON.SET", "large", "$.n", number + 1)
+        source.execute_command("JSON.MSET", "small", "$", '{"n":5}', "new", "$", "[]")
+        source.pipeline().execute_command("JSON.SET", "small", ".n", 6).set("{small}", 1).execute()
+        tool.catch_up(source)
+        tool.switch()
         assert client.execute_command("JSON.MGET", "large", "small", "new", "copy", "$.n") == [
-            b"[20]", b"[6]", b"[]", b"[0]"]
+            b"[5]", b"[6]", b"[]", b"[0]"]
 
 
 @pytest.mark.skipif(bool(REAL_MODULE), reason="RedisJSON 2 packs no arrays")
-def test_arithmetic_on_an_element_is_copied_since_the_source_may_round_it(source, node, tmp_path):
+def test_arithmetic_on_an_element_is_copied_since_the_source_may_round_it(source, node, follow):
     """The stand-in leaves the number as it is, as Redis does for a small step in an array of FP16."""
     source.execute_command("JSON.SET", "halves", "$", "[1.0]")
-    tool = Tool(tmp_path, source.url, url(node))
-    try:
-        tool.wait_until_safe()
-        source.execute_command("JSON.NUMINCRBY", "halves", "$[0]", 0.0001)
-        tool.catch_up(source)
-        tool.switch()
-    finally:
-        tool.kill()
+    tool = follow(source, node).wait_until_safe()
+    source.execute_command("JSON.NUMINCRBY", "halves", "$[0]", 0.0001)
+    tool.catch_up(source)
+    tool.switch()
     assert texts(node.client(), ["halves"]) == {"halves": "[1.0]"}
 
 

@@ -11,8 +11,8 @@ import pytest
 import redis
 
 from resp_kv.cli.transfer.values import document_payload
-from tests.e2e.documents.stand_in import REAL_MODULE, loading_options
-from tests.e2e.following.harness import Tool, real, three_nodes, url
+from tests.e2e.documents.stand_in import REAL_MODULE
+from tests.e2e.following.harness import real, three_nodes, url
 from tests.e2e.test_backup import run
 
 pytestmark = pytest.mark.skipif(shutil.which("redis-server") is None, reason="redis-server is not installed")
@@ -44,30 +44,10 @@ CASES = [
 SCRIPT = "for _, words in ipairs(cjson.decode(ARGV[1])) do redis.call(unpack(words)) end"
 
 
-@pytest.fixture(scope="module")
-def with_module(tmp_path_factory):
-    return loading_options(tmp_path_factory.mktemp("module"))
-
-
 @pytest.fixture
 def peer(tmp_path, with_module):
     with real(tmp_path / "peer", *with_module) as client:
         yield client
-
-
-@pytest.fixture
-def follow(tmp_path):
-    """A new snapshot would hide every difference, so none may be needed."""
-    tools = []
-
-    def start(source, target, *options):
-        tools.append(Tool(tmp_path, source.url, url(target), *options))
-        return tools[-1]
-
-    yield start
-    for tool in tools:
-        tool.kill()
-    assert not any("starting over" in tool.states() for tool in tools)
 
 
 def change(source, key, case, way="plain"):

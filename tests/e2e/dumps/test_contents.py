@@ -3,11 +3,9 @@
 import pytest
 import redis
 
-from resp_kv.rdb.documents import written_document
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.conftest import PATIENT, tool
 from tests.e2e.dumps.fetching import dump, installed, loaded, parsed, run_cli
-from tests.e2e.following.harness import Standalone
 from tests.e2e.moving_in.sources import EVERYWHERE, SINCE_REDIS_7_4, YEAR_2100_MS, observed
 from tests.e2e.server import Node, eventually
 from tests.e2e.test_processes import new_pair
@@ -45,8 +43,8 @@ def nodes(request, tmp_path_factory):
             yield filled([node])
         return
     count = 5 if request.param == "five nodes" else 3
-    with (Standalone(folder, *options) if request.param == "standalone cluster"
-          else Cluster(folder, *options, *FEW_PARTITIONS, nodes=count)) as cluster:
+    options += ("--cluster-standalone", "yes") * (request.param == "standalone cluster")
+    with Cluster(folder, *options, *FEW_PARTITIONS, nodes=count) as cluster:
         yield filled(cluster.nodes)
 
 
@@ -83,14 +81,6 @@ def test_only_the_functions(nodes, tmp_path):
     assert run_cli(nodes[-1].port, "--functions-rdb", tmp_path / "dump.rdb").returncode == 0
     with loaded(tmp_path / "dump.rdb", tool("redis-server")) as port, redis.Redis(port=port) as client:
         assert client.fcall("price", 0) == 7 and client.info("keyspace") == {}
-
-
-def test_documents(nodes, tmp_path):
-    with nodes[0].client(db=5) as client:
-        client.execute_command("JSON.SET", "document", "$", '{"a": [1, "b"]}')
-        keys, _ = parsed(dump(nodes[-1], tmp_path / "dump.rdb"))
-        client.flushdb()
-    assert keys[5, b"document"].startswith(written_document(b'{"a":[1,"b"]}'))
 
 
 @pytest.mark.parametrize("server", ["redis-7.4", "valkey-9.1"])

@@ -2,7 +2,7 @@
 
 import contextlib
 import random
-import threading
+from functools import partial
 
 import pytest
 
@@ -10,7 +10,7 @@ from resp_kv.cli.transfer.exporting import export
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.conftest import PATIENT
 from tests.e2e.dumps.fetching import dump, parsed
-from tests.e2e.following.harness import Standalone
+from tests.e2e.following.harness import three_nodes, writing
 from tests.e2e.server import eventually
 
 DATABASE, ACCOUNTS = 1, 600
@@ -22,40 +22,23 @@ return redis.call('INCR', KEYS[3])
 """
 
 
-class Transfers(threading.Thread):
-    """`acknowledged` is the highest value of the key `count` that it has been told."""
-
-    def __init__(self, node, seed):
-        super().__init__()
-        self.client, self.chance = node.client(db=DATABASE), random.Random(seed)
-        self.acknowledged, self.is_stopping, self.error = 0, False, None
-
-    def run(self):
-        try:
-            while not self.is_stopping:
-                with self.client.pipeline(transaction=False) as pipe:
-                    for _ in range(10):
-                        key, field, amount = [1 + self.chance.randrange(ACCOUNTS) for _ in range(3)]
-                        pipe.eval(TRANSFER, 3, f"account:{key}", "accounts", "count", field, amount)
-                    self.acknowledged = pipe.execute()[-1]
-        except Exception as error:
-            self.error = error
-
-
 @contextlib.contextmanager
 def transferring(nodes):
-    writers = [Transfers(node, seed) for seed, node in enumerate(nodes)]
-    for writer in writers:
-        writer.start()
-    try:
-        eventually(lambda: all(writer.acknowledged > ACCOUNTS or writer.error for writer in writers))
-        yield writers
-    finally:
-        for writer in writers:
-            writer.is_stopping = True
-        for writer in writers:
-            writer.join()
-    assert [writer.error for writer in writers if writer.error] == []
+    """Give a list with the highest value of the key `count` that each node's client has been told."""
+    def step(number, client, chance, _):
+        with client.pipeline(transaction=False) as pipe:
+            for _ in range(10):
+                key, field, amount = [1 + chance.randrange(ACCOUNTS) for _ in range(3)]
+                pipe.eval(TRANSFER, 3, f"account:{key}", "accounts", "count", field, amount)
+            counts[number] = pipe.execute()[-1]
+
+    counts = [0] * len(nodes)
+    with contextlib.ExitStack() as stack:
+        for number, node in enumerate(nodes):
+            client = node.client(db=DATABASE)
+            stack.enter_context(writing(partial(step, number, client, random.Random(number)), pause_s=0))
+        eventually(lambda: min(counts) > ACCOUNTS)
+        yield counts
 
 
 def sum_and_count(path):
@@ -65,9 +48,9 @@ def sum_and_count(path):
 
 
 def check_dumps(nodes, path, rounds):
-    with transferring(nodes) as writers:
+    with transferring(nodes) as counts:
         for node in nodes * rounds:
-            acknowledged = max(writer.acknowledged for writer in writers)
+            acknowledged = max(counts)
             total, count = sum_and_count(dump(node, path))
             assert total == 0 and count >= acknowledged
 
@@ -86,7 +69,7 @@ def test_the_check_fails_for_an_export_which_is_no_snapshot(node, tmp_path):
 
 
 def test_three_nodes(tmp_path):
-    with Standalone(tmp_path, *PATIENT) as cluster:
+    with three_nodes(tmp_path, "standalone") as cluster:
         check_dumps(cluster.nodes, tmp_path / "dump.rdb", 1)
 
 

@@ -11,7 +11,7 @@ import redis
 
 from resp_kv.cli.transfer.follow.target.keys import PREFIX, RECORD
 from resp_kv.cli.transfer.follow.target.scripts import HOLD_MS
-from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.conftest import PATIENT
 from tests.e2e.forking import PROGRAM, ForkedProcess
 from tests.e2e.moving_in.sources import VIEWS, program
@@ -37,18 +37,8 @@ def real(folder, *options, server=None, password=None):
         yield client
 
 
-class Standalone(Cluster):
-    def __init__(self, folder, *options):
-        super().__init__(folder, *options, *FEW_PARTITIONS, "--cluster-standalone", "yes")
-
-    def is_settled(self, client, state):
-        """Such nodes refuse CLUSTER INFO."""
-        return accepted(lambda: client.execute_command("KV.GET", "", "LEVEL", "ALL"))
-
-
 def three_nodes(folder, kind, *options):
-    if kind == "standalone":
-        return Standalone(folder, *PATIENT, *options)
+    options += ("--cluster-standalone", "yes") * (kind == "standalone")
     return Cluster(folder, *PATIENT, *FEW_PARTITIONS, *options)
 
 
@@ -142,12 +132,12 @@ class Tool:
 
 
 @contextlib.contextmanager
-def writing(step):
+def writing(step, pause_s=0.002):
     """Call `step` with 0, 1, 2 and so on in a thread, until the block ends."""
     def run():
         number = 0
         try:
-            while not done.wait(0.002):
+            while not done.wait(pause_s):
                 step(number)
                 number += 1
         except Exception as error:

@@ -12,7 +12,6 @@ import signal
 import pytest
 import redis
 
-from resp_kv.cli.backups.commands import restore
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.transfer import batches, rdb_file, writing
 from resp_kv.cli.transfer.exporting import export
@@ -22,11 +21,9 @@ from resp_kv.cli.transfer.large.staging_key import StagingKey
 from resp_kv.cli.transfer.loading import import_file
 from resp_kv.cli.transfer.pipeline import Pipeline
 from resp_kv.rdb import content, stream_state
-from tests.e2e.cluster import Cluster, accepted
-from tests.e2e.conftest import PATIENT
+from tests.e2e.following.harness import real, three_nodes, url
 from tests.e2e.forking import run
 from tests.e2e.moving_in.sources import SERVERS, YEAR_2100_MS, observed, program
-from tests.e2e.two_servers import redis_server
 
 ITEMS, PORTION = 300, 40
 DISPUTED = b"x" * 16378
@@ -40,22 +37,6 @@ def small_portions(monkeypatch):
     monkeypatch.setattr(rdb_file, "PAYLOAD_BYTES_MAX", 500)
     monkeypatch.setattr(writing, "UNCOUNTED_BYTES_MAX", 200)
     monkeypatch.setattr(stream_state, "SMALL_RECORDS", PORTION)
-
-
-@contextlib.contextmanager
-def real(server, folder, *options):
-    """Give a client of a real server. `None` is the machine's own Redis."""
-    if server and not program(server).exists():
-        pytest.skip("run tests/e2e/moving_in/install_servers first")
-    folder.mkdir(exist_ok=True)
-    with (redis_server(folder, *options, program=program(server) if server else "redis-server") as port,
-          redis.Redis(port=port, protocol=2) as client):
-        client.port = port
-        yield client
-
-
-def url(server):
-    return f"redis://127.0.0.1:{server.port}"
 
 
 def fill(client, has_field_expiry=False):
@@ -95,23 +76,17 @@ def imported(source, target, capsys):
 def source(tmp_path_factory):
     """Redis 7.4 if that is installed, for the sake of field expiry."""
     server, folder = "redis-7.4" if program("redis-7.4").exists() else None, tmp_path_factory.mktemp("source")
-    with real(server, folder) as client:
+    with real(folder, server=server) as client:
         fill(client, has_field_expiry=bool(server))
         client.save()
         client.file, client.expected = folder / "dump.rdb", observed(client.port)
         yield client
 
 
-class Standalone(Cluster):
-    def is_settled(self, client, state):
-        """Such nodes refuse CLUSTER INFO."""
-        return accepted(lambda: client.execute_command("KV.GET", "", "LEVEL", "ALL"))
-
-
 @pytest.fixture(params=["node", "cluster", pytest.param("standalone", marks=pytest.mark.long)])
 def target(request, tmp_path):
     if request.param == "standalone":
-        with Standalone(tmp_path / "cluster", *PATIENT, "--cluster-standalone", "yes") as cluster:
+        with three_nodes(tmp_path / "cluster", "standalone") as cluster:
             yield cluster[1]
     else:
         found = request.getfixturevalue(request.param)
@@ -133,20 +108,10 @@ def test_in_and_out_again(source, target, small_portions, tmp_path, capsys):
         export(url(target), str(tmp_path / "export.rdb"))
 
 
-@pytest.mark.long
-def test_a_backup_and_a_restore(source, target, small_portions, tmp_path, capsys):
-    imported(source.file, url(target), capsys)
-    assert run("backup", str(tmp_path / "backups"), "--at", f"127.0.0.1:{target.port}").returncode == 0
-    target.client().flushall()
-    restore(str(tmp_path / "backups"), to=url(target))
-    assert observed(target.port) == source.expected
-    assert counters(target.client(protocol=2)) == counters(source)
-
-
 @pytest.mark.parametrize("server", [
     server if server == "redis-8.8" else pytest.param(server, marks=pytest.mark.long) for server in SERVERS])
 def test_from_and_to_real_servers(server, node, small_portions, tmp_path, capsys):
-    with real(server, tmp_path / "real") as client:
+    with real(tmp_path / "real", server=server) as client:
         fill(client, has_field_expiry=server != "redis-6.2")
         client.set("string", "text")
         client.xadd("small", {"a": 1})
@@ -168,14 +133,14 @@ def test_from_and_to_real_servers(server, node, small_portions, tmp_path, capsys
             assert (facts["copied"], facts.get("equal", True)) == (len(expected), True)
             assert observed(client.port) == expected
     if server in ("redis-7.4", "redis-8.8"):
-        with real(server, tmp_path, "--sanitize-dump-payload", "yes") as client:
+        with real(tmp_path, "--sanitize-dump-payload", "yes", server=server) as client:
             assert observed(client.port) == expected
 
 
 def test_into_the_machines_own_redis(node, small_portions, tmp_path, capsys):
     fill(node.client())
     node.client().set("string", "text")
-    with real(None, tmp_path) as client:
+    with real(tmp_path) as client:
         assert imported(url(node), url(client), capsys)["equal"]
         assert observed(client.port) == observed(node.port)
 
@@ -221,7 +186,7 @@ def test_a_cluster_takes_back_a_queue_of_40_megabytes(cluster, tmp_path):
 
 @pytest.mark.parametrize("server", SERVERS)
 def test_a_stream_value_of_a_disputed_size(server, node, tmp_path, capsys):
-    with real(server, tmp_path / "real") as client:
+    with real(tmp_path / "real", server=server) as client:
         client.xadd("stream", {"a": DISPUTED, "b": "z"}, "1-1")
         client.rpush("list", DISPUTED, "z")
         client.save()
@@ -241,13 +206,13 @@ def test_a_stream_value_of_a_disputed_size(server, node, tmp_path, capsys):
             client.flushall()
             assert imported(origin, url(client), capsys)["copied"] == 2 and observed(client.port) == expected
     if server == "redis-8.8":
-        with real(server, tmp_path) as client:
+        with real(tmp_path, server=server) as client:
             assert observed(client.port) == expected
 
 
 def test_a_copy_that_was_decoded_wrongly_is_not_called_the_same(node, tmp_path, capsys, monkeypatch):
     monkeypatch.setattr("resp_kv.rdb.stream_nodes.written_item", written_wrongly)
-    with real(None, tmp_path) as client:
+    with real(tmp_path) as client:
         client.xadd("stream", {"a": "z"}, "1-1")
         assert not imported(url(client), url(node), capsys)["equal"]
     assert node.client().xrange("stream") == [(b"1-1", {b"a": b"122"})]

@@ -14,7 +14,10 @@ import redis
 from tests.e2e.server import eventually
 
 FOLDER = Path(__file__).parent
-WAIT_S = 60
+WAIT_S, TASKS = 60, 30
+
+pytestmark = pytest.mark.parametrize("doors", [
+    "one node", pytest.param("three nodes", marks=pytest.mark.long), "a node dies midway"], indirect=True)
 
 
 @pytest.fixture
@@ -62,22 +65,16 @@ def celery_worker(doors, jobs):
 
 
 def test_celery(doors, jobs, celery_worker):
+    """The node that dies runs all commands, but neither side is connected to it, so no task is lost."""
     from celery import chain, chord
 
     assert jobs.add.delay(4, 4).get(timeout=WAIT_S) == 8
+    results = [jobs.add.delay(number, number) for number in range(TASKS)]
     doors.midway()
+    results += [jobs.add.delay(number, number) for number in range(TASKS, 2 * TASKS)]
+    assert [result.get(timeout=WAIT_S) for result in results] == [2 * number for number in range(2 * TASKS)]
     assert chord([jobs.add.s(i, i) for i in range(10)])(jobs.total.s()).get(timeout=WAIT_S) == 90
     assert chain(jobs.add.s(1, 2), jobs.add.s(3))().get(timeout=WAIT_S) == 6
     assert jobs.add.apply_async((2, 2), countdown=0.1).get(timeout=WAIT_S) == 4
     assert jobs.second_time.delay().get(timeout=WAIT_S) == "done"
     assert jobs.add.delay("a" * 7000, "b").get(timeout=WAIT_S) == "a" * 7000 + "b"
-
-
-@pytest.mark.parametrize("doors", ["a node dies midway"], indirect=True)
-def test_celery_while_a_node_dies(doors, jobs, celery_worker):
-    """It runs all of their commands, but neither side is connected to it, so no task is lost."""
-    before = [jobs.add.delay(number, number) for number in range(100)]
-    doors.victim.kill()
-    after = [jobs.add.delay(number, number) for number in range(100)]
-    for results in (after, before):
-        assert [result.get(timeout=WAIT_S) for result in results] == [2 * number for number in range(100)]

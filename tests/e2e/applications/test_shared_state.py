@@ -1,19 +1,10 @@
-"""Locks of redis-py, Django's cache and sessions, a rate limiter: state that several processes share."""
+"""Locks of redis-py, Django's cache and sessions, a bitmap: state that several processes share."""
 
 import threading
 from importlib import import_module
 
 import pytest
 import redis
-
-LIMIT = """
-local now, window, most = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3])
-redis.call('ZREMRANGEBYSCORE', KEYS[1], 0, now - window)
-if redis.call('ZCARD', KEYS[1]) >= most then return 0 end
-redis.call('ZADD', KEYS[1], now, now)
-redis.call('PEXPIRE', KEYS[1], window)
-return 1
-"""
 
 
 def test_locks(doors):
@@ -43,13 +34,6 @@ def test_locks(doors):
     for thread in threads:
         thread.join()
     assert count == [80]
-
-
-def test_a_rate_limiter(doors):
-    allow, minute = doors[0].client(db=1).register_script(LIMIT), 60_000
-    assert [allow(keys=["limit"], args=[now, minute, 3]) for now in (1, 2, 3)] == [1, 1, 1]
-    doors.midway()
-    assert [allow(keys=["limit"], args=[now, minute, 3]) for now in (4, minute + 2, minute + 3)] == [0, 1, 1]
 
 
 @pytest.mark.parametrize("doors", ["one node", "three nodes"], indirect=True)

@@ -14,7 +14,8 @@ READ_ALL = "local all = {} for at, key in ipairs(KEYS) do all[at] = redis.call('
 
 
 @pytest.mark.parametrize("placement, part", [
-    ("spread", "data"), ("whole", "data"), ("spread", "index"), ("whole", "filter")], indirect=["placement"])
+    ("spread", "data"), long("whole", "data"), ("spread", "index"), ("whole", "filter")],
+    indirect=["placement"])
 def test_strings_are_read_through_the_damaged_leader(cluster, victim, part):
     contents = Contents().write(cluster.nodes)
     block = contents.block(victim)
@@ -26,7 +27,7 @@ def test_strings_are_read_through_the_damaged_leader(cluster, victim, part):
     contents.check(victim, "ONE")
 
 
-@in_databases()
+@in_databases(long("spread"), "whole")
 def test_commands_that_change_a_lost_key_see_its_newest_value(cluster, victim):
     contents = Contents().write(cluster.nodes)
     block = contents.block(victim)
@@ -62,8 +63,9 @@ def test_commands_of_many_keys(cluster, victim, way):
     await_mending(victim, block)
 
 
-@in_databases()
-@pytest.mark.parametrize("way", ["scan", long("keys"), "dbsize"])
+@pytest.mark.parametrize("placement, way", [
+    ("spread", "scan"), long("spread", "keys"), long("spread", "dbsize"),
+    long("whole", "scan"), long("whole", "keys"), ("whole", "dbsize")], indirect=["placement"])
 def test_commands_of_the_whole_database(cluster, victim, way):
     contents = Contents().write(cluster.nodes)
     block = contents.block(victim)
@@ -79,7 +81,7 @@ def test_commands_of_the_whole_database(cluster, victim, way):
     assert victim.client().dbsize() == len(contents.living)
 
 
-@in_databases()
+@in_databases("spread", long("whole"))
 @pytest.mark.parametrize("kind, where", [
     ("hash", 0.5), long("hash", 0), long("hash", 1), long("zset", 0), long("zset", 1), long("list", 0.5)])
 def test_large_collections(cluster, victim, kind, where):
@@ -100,7 +102,7 @@ def test_large_collections(cluster, victim, kind, where):
     contents.check_collections(client)
 
 
-@in_databases()
+@in_databases(long("spread"), "whole")
 def test_two_nodes_with_damage_in_different_keys_do_not_wait_for_each_other(cluster, victim, others):
     contents, other = Contents().write(cluster.nodes), others[0]
     blocks = {victim: contents.blocks(victim)[1], other: contents.blocks(other)[-2]}

@@ -5,7 +5,8 @@ import os
 import select
 from zlib import crc32
 
-from tests.e2e.cluster import SMALL, Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, SMALL, Cluster
+from tests.e2e.conftest import PATIENT
 from tests.e2e.differential.episodes import keys_of, name_of
 from tests.e2e.differential.events import CLASSES, Listener
 from tests.e2e.moving_in.sources import program
@@ -14,7 +15,6 @@ from tests.e2e.two_servers import Link, redis_server
 
 REDIS = program("redis-8.8")
 NO_REDIS = "Redis 8.8 is not installed (run tests/e2e/moving_in/install_servers)"
-PATIENT = ("--read-request-timeout", "60000", "--write-request-timeout", "60000")
 OK = b"+OK\r\n"
 
 
@@ -30,7 +30,7 @@ def running(folder):
             port = stack.enter_context(redis_server(folder / "redis", *options, program=REDIS))
             servers.append(Server([port]))
         servers.append(OurServer([stack.enter_context(Node(folder / "node", *SMALL))]))
-        cluster = Cluster(folder / "cluster", *PATIENT, "--leader-affinity-rate", "0")
+        cluster = Cluster(folder / "cluster", *PATIENT, *FEW_PARTITIONS, "--leader-affinity-rate", "0")
         servers.append(ThreeNodes(stack.enter_context(cluster).nodes))
         for server in servers:
             stack.callback(server.hang_up)

@@ -21,14 +21,17 @@ import pytest
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.commands.table import row_of
 from tests.e2e.differential.comparison import Comparison
-from tests.e2e.differential.episodes import ROWS, SETTINGS, Episode, Setting
+from tests.e2e.differential.episodes import KINDS, ROWS, SETTINGS, Episode, Setting
 from tests.e2e.differential.events import CLASSES, Event, first_difference
 from tests.e2e.differential.exceptions import NOT_GENERATED
 from tests.e2e.differential.other_commands import AllCommands
 from tests.e2e.differential.rare_events import commands_of, rare_steps
 from tests.e2e.differential.servers import NO_REDIS, REDIS, running
 
-SEED, EPISODES = 1, 5 * len(SETTINGS)
+SEED, ROUNDS, SAMPLE_ROUNDS = 1, 5, 2
+EPISODES = ROUNDS * len(SETTINGS)
+# Half of the settings, among which any three choices still meet.
+SAMPLE = [setting for setting in SETTINGS if sum(setting) % 2]
 
 
 @pytest.fixture(scope="module")
@@ -54,6 +57,11 @@ def test_every_command_is_generated_or_has_a_reason(episodes):
     assert listed - table <= {name.decode() for name, row in ROWS.items() if row.subcommands}
 
 
+def test_the_sample_has_every_group_of_commands(episodes):
+    sampled = [one for one in episodes[:SAMPLE_ROUNDS * len(SETTINGS)] if one.setting in SAMPLE]
+    assert {group for one in sampled for group in one.topic} == set(KINDS)
+
+
 def test_an_episode_depends_only_on_seed_and_number(episodes):
     assert Episode(SEED, 5).steps == episodes[5].steps != Episode(SEED + 1, 5).steps
 
@@ -64,11 +72,13 @@ def test_the_reference_is_redis(servers):
     assert [server.name for server in servers] == ["Redis", "one node", "three nodes"]
 
 
-@pytest.mark.parametrize("setting", SETTINGS, ids=str)
-def test_replies_and_events_are_the_same(servers, episodes, setting):
+@pytest.mark.parametrize(("setting", "rounds"), [
+    *[(setting, SAMPLE_ROUNDS) for setting in SAMPLE],
+    *[pytest.param(setting, ROUNDS, marks=pytest.mark.long) for setting in SETTINGS]], ids=str)
+def test_replies_and_events_are_the_same(servers, episodes, setting, rounds):
     cluster, comparison = servers[-1], Comparison(servers)
     lease_reads, disk_reads = cluster.counter("lease_reads"), cluster.counter("cache_misses")
-    for episode in episodes:
+    for episode in episodes[:rounds * len(SETTINGS)]:
         if episode.setting == setting and (report := comparison.check(episode)):
             pytest.fail(report, pytrace=False)
     assert comparison.counts["events"] > 100

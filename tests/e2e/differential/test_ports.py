@@ -12,6 +12,7 @@ import pytest
 
 from resp_kv.commands import load
 from resp_kv.commands.server.introspection import every_row
+from tests.e2e.cluster import FEW_PARTITIONS
 from tests.e2e.conftest import PATIENT
 from tests.e2e.moving_in.sources import program
 from tests.e2e.sentinel.rig import SentinelCluster
@@ -55,7 +56,7 @@ def ports(tmp_path_factory):
         replica = stack.enter_context(
             redis_server(folder(), "--replicaof", f"127.0.0.1 {master}", program=REDIS))
         sentinel = stack.enter_context(redis_sentinel(folder(), master, REDIS))
-        cluster = stack.enter_context(SentinelCluster(folder(), *PATIENT))
+        cluster = stack.enter_context(SentinelCluster(folder(), *PATIENT, *FEW_PARTITIONS))
         cluster.master()
         data = [command.replace("@", key).split() for key in CONTENTS for command in CONTENTS[key]]
         for port in master, cluster[0].port:

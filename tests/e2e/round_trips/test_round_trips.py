@@ -6,7 +6,8 @@
     observing         reads and compares the data
     deployment        the processes
 
-`-m long` runs more seeds. To repeat one, or to run the servers and tools of another built clone:
+`-m long` runs more seeds, with all of the largest values. In CI, test_types.py takes a cluster through
+imports and DUMP. To repeat a seed, or to run the servers and tools of another built clone:
 
     ROUND_TRIPS_SEED=7 pytest tests/e2e/round_trips -k standalone
     ROUND_TRIPS_BUILD=../older pytest tests/e2e/round_trips
@@ -31,20 +32,25 @@ from tests.e2e.round_trips.thresholds import TYPE_NAMES
 from tests.e2e.round_trips.writes import WRITES
 from tests.e2e.server import Node
 
-CI_SEED = 1                                # its clusters have fewer of the largest values
+CI_SEED = 1                                # it has fewer of the largest values
 SEED = int(os.environ.get("ROUND_TRIPS_SEED", CI_SEED))
-LONG_SEEDS = range(SEED + 1, SEED + 4)
-RUNS = [pytest.param((kind, seed), id=f"{kind}-seed{seed}", marks=[pytest.mark.long] * (seed != SEED))
-        for seed in (SEED, *LONG_SEEDS) for kind in KINDS]
 
 
-@pytest.fixture(scope="module", params=RUNS)
+def in_ci_on(*kinds):
+    """Run a test with each seed on each kind of deployment. CI has these kinds, and one seed."""
+    return pytest.mark.parametrize("history", [
+        pytest.param((kind, seed), id=f"{kind}-seed{seed}",
+                     marks=[pytest.mark.long] * (seed != SEED or (seed == CI_SEED and kind not in kinds)))
+        for seed in range(SEED, SEED + 4) for kind in KINDS], indirect=True, scope="module")
+
+
+@pytest.fixture(scope="module")
 def history(request, tmp_path_factory):
     kind, seed = request.param
     folder, failed = tmp_path_factory.mktemp(kind), request.session.testsfailed
     with Deployment(kind, folder) as deployment:
         with Node(tmp_path_factory.mktemp("spare")) as spare:
-            written = History(deployment, seed, spare.port, is_brief=seed == CI_SEED and kind != "node")
+            written = History(deployment, seed, spare.port, is_brief=seed == CI_SEED)
         yield written
     if request.session.testsfailed == failed:
         shutil.rmtree(folder)
@@ -55,6 +61,7 @@ def deployment(history):
     return history.deployment
 
 
+@in_ci_on("node", "cluster")
 def test_every_write_command_has_changed_data(history):
     assert history.writer.effective == {row.name for row in WRITES} - history.writer.excused.keys()
     assert history.writer.excused.keys() <= {row.name for row in WRITES}
@@ -62,6 +69,7 @@ def test_every_write_command_has_changed_data(history):
     assert history.expected != history.expected_at_time
 
 
+@in_ci_on("node", "cluster")
 @pytest.mark.parametrize("end", [Deployment.kill, Deployment.stop])
 def test_restart(history, deployment, end):
     deployment.run_on("original")
@@ -70,22 +78,26 @@ def test_restart(history, deployment, end):
     assert_same(deployment.snapshot(), history.expected)
 
 
+@in_ci_on("node", "cluster")
 def test_restore_into_folders(history, deployment):
     deployment.run_restored("latest", history.backups)
     assert_same(deployment.snapshot(), history.expected)
 
 
+@in_ci_on("node", "cluster")
 def test_restore_to_a_time(history, deployment):
     deployment.run_restored("earlier", history.backups, "--time", history.time)
     assert_same(deployment.snapshot(), history.expected_at_time)
 
 
+@in_ci_on("node")
 def test_restore_into_running_servers(history, deployment):
     deployment.run_empty()
     deployment.tool("restore", history.backups, "--to", deployment.url)
     assert_same(deployment.snapshot(), history.expected, lost_by_import)
 
 
+@in_ci_on("node")
 @pytest.mark.parametrize("file", ["exported", "synced"])
 def test_import(history, deployment, file):
     deployment.run_empty()
@@ -93,6 +105,7 @@ def test_import(history, deployment, file):
     assert_same(deployment.snapshot(), history.expected, lost_by_import)
 
 
+@in_ci_on("node")
 def test_dump_and_restore(history, deployment):
     deployment.run_empty()
     link = deployment.link()

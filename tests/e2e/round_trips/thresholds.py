@@ -55,8 +55,8 @@ def values(link, random, is_brief):
     for type, count, size in dict.fromkeys(shapes(link, random, is_brief)):
         key = b"%b of %d x %d bytes" % (type.encode(), count, size)
         yield key, BUILDERS[type](key, elements(random, count, size), random)
-    yield from grown_documents(link)
-    if not is_brief:
+    if not is_brief:                       # tests/e2e/test_grown_values.py has these under lower limits
+        yield from grown_documents(link)
         key = b"longest string"
         yield key, [("SETRANGE", key, directive(link, "max-pair-bytes") - len(key) - 1, "!")]
 

@@ -37,7 +37,7 @@ ROWS = {
     "export": Row("{new} --match key:* --from {url}", (0, f"{KEYS} keys are in")),
     "where": Row("key:1 --at {at}", (0, "( written .*){{3}}"), (0, "{last}[^\n]*no answer")),
     "backup": Row("{new} --at {at}", (0, "3 nodes"), (0, "{last}")),
-    "bench": Row("--seconds 1 --clients 3 --keys 9 --json --at {at}", (0, '"errors": {{}}[^\n]*\n$'),
+    "bench": Row("--seconds 0.2 --clients 3 --keys 9 --json --at {at}", (0, '"errors": {{}}[^\n]*\n$'),
                  (0, "{last} was not reached")),
     "autoscale": Row("--policy {inputs}/policy.toml --dir {inputs} --dry-run --at {at}",
                      (None, "first time.*dc1"), (None, "{last}[^\n]* down"), None),

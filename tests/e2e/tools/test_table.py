@@ -1,5 +1,6 @@
 """Each row of table.py over each kind of port, with the least rights, when rejected, and with a node down."""
 
+import os
 import re
 import shutil
 import tempfile
@@ -26,6 +27,13 @@ from tests.e2e.tools.table import KEYS, ROWS, WITHOUT_CONNECTION
 from tests.e2e.two_servers import free_port, redis_server
 
 pytestmark = [needs_openssl, pytest.mark.timeout(900)]
+LONG = pytest.mark.long
+
+
+@pytest.fixture(autouse=True)
+def no_system_authorities(monkeypatch):
+    """Each TLS connection would parse all of them."""
+    monkeypatch.setenv("SSL_CERT_FILE", os.devnull)
 
 
 @pytest.fixture(scope="module")
@@ -65,22 +73,17 @@ def test_every_subcommand_has_a_row_and_a_user_in_the_manual():
     assert all(map(user_for, ROWS))
 
 
-def test_only_a_plain_port(tmp_path, inputs):
-    with Site(tmp_path, "plain") as site:
-        check_well(site, inputs, tls=False)
+@pytest.mark.parametrize(("ports", "standalone"), [pytest.param("plain", "no", marks=LONG), ("tls", "yes")])
+def test_only_one_port(tmp_path, inputs, ports, standalone):
+    with Site(tmp_path, ports, "--cluster-standalone", standalone) as site:
+        check_well(site, inputs, tls=ports == "tls")
 
 
-def test_only_tls_on_a_standalone_cluster_with_the_least_rights(tmp_path, inputs):
-    with Site(tmp_path, "tls", "--cluster-standalone", "yes") as site:
-        check_well(site, inputs, tls=True, least=True)
-
-
-def test_the_plain_port_of_two(both, inputs):
-    check_well(both, inputs, tls=False)
-
-
-def test_the_tls_port_of_two_with_the_least_rights(both, inputs):
-    check_well(both, inputs, tls=True, least=True)
+@LONG
+@pytest.mark.parametrize("tls", [False, True], ids=["plain", "tls"])
+def test_one_port_of_two(both, inputs, tls):
+    """In CI, the rejections go to the plain port of two, and the node that is down has the TLS port."""
+    check_well(both, inputs, tls=tls)
 
 
 @pytest.mark.parametrize("login, cause", [
@@ -136,11 +139,12 @@ def test_a_node_is_down_and_then_the_members_change(tmp_path, inputs):
             assert f"cluster status --watch --at {site.at(1)}" in change("leave", "--force")
 
 
-def check_well(site, inputs, *, tls, least=False):
+def check_well(site, inputs, *, tls):
+    """With TLS, each tool logs in as the user with the least rights."""
     wait_until_healthy(site, tls)
     mismatches = []
     for name, row in ROWS.items():
-        with site.entered(tls=tls, user=user_for(name) if least else ""):
+        with site.entered(tls=tls, user=user_for(name) if tls else ""):
             mismatches.append(mismatch(site, inputs, name, *row.well))
     report(mismatches)
 

@@ -32,11 +32,14 @@ def shown(int64_t dividend=-7):
     return {"pxd": number(), "flag": FLAG, "quotient": dividend // 2}
 '''}
 AT_FIRST = {"pxd": 1, "flag": 0, "quotient": -4}
+CHANGES = [
+    ("cluster/inner.pxd", "return 1", "return 2", {"pxd": 2}),
+    ("setup.py", 'FAST = [', 'FAST = ["-DFLAG=3", ', {"flag": 3}),
+    ("setup.py", '"auto_pickle": False', '"auto_pickle": False, "cdivision": True', {"quotient": -3}),
+    ("engine/probe.pyx", "from libc", "# cython: cdivision=False\nfrom libc", {"quotient": -4})]
 LONG_AGO = (1, 1)
 
 pytestmark = pytest.mark.slow
-needs_ccache = pytest.mark.skipif(not shutil.which("ccache"),
-                                  reason="ccache is not installed (apt-get install ccache)")
 
 
 class Clone:
@@ -79,6 +82,9 @@ class Clone:
         return eval(self.run(sys.executable, "-c", "import engine.probe; print(engine.probe.shown())"))
 
     def ccache_misses(self):
+        """Return None where ccache is not installed."""
+        if not shutil.which("ccache"):
+            return None
         return int(re.search(r"^cache_miss\t(\d+)", self.run("ccache", "--print-stats"), re.MULTILINE)[1])
 
 
@@ -96,36 +102,26 @@ def clone(tmp_path, caches):
     return Clone(tmp_path, caches)
 
 
-def test_a_second_clone_translates_nothing_and_a_second_build_does_nothing(clone):
-    assert clone.build() == (0, 2) and clone.shown() == AT_FIRST
+def test_only_a_change_is_built_again_and_the_way_back_comes_from_the_caches(clone):
+    """Each change is made on top of those before, and alters what the module shows."""
+    misses, shown = clone.ccache_misses(), AT_FIRST
+    assert clone.build() == (0, 2) and clone.shown() == shown
+    assert clone.ccache_misses() == misses != 0
     for name in SOURCES:
         (clone.folder / name).touch()
     assert clone.build() == (0, 0)
+    for name, old, new, effect in CHANGES:
+        clone.edit(name, old, new)
+        clone.build()
+        shown = shown | effect
+        assert clone.shown() == shown, new
+    for name, old, new, _ in CHANGES:
+        clone.edit(name, new, old)
+    assert clone.build() == (0, 2) and clone.shown() == AT_FIRST
+    assert clone.build(CPPFLAGS="-DFLAG=4") == (0, 2) and clone.shown() == AT_FIRST | {"flag": 4}
 
 
-@needs_ccache
-def test_a_second_clone_compiles_nothing(clone):
-    misses = clone.ccache_misses()
-    clone.build()
-    assert clone.ccache_misses() == misses > 0
-
-
-@pytest.mark.parametrize(("name", "old", "new", "effect"), [
-    ("cluster/inner.pxd", "return 1", "return 2", {"pxd": 2}),
-    ("setup.py", 'LEAN = [', 'FAST += ["-DFLAG=3"]\nLEAN = [', {"flag": 3}),
-    ("setup.py", '"auto_pickle": False', '"auto_pickle": False, "cdivision": True', {"quotient": -3}),
-    ("engine/probe.pyx", "from libc", "# cython: cdivision=True\nfrom libc", {"quotient": -3}),
-], ids=["pxd", "flag", "directive", "directive in the source"])
-def test_a_change_is_not_served_from_the_caches_and_the_way_back_is(clone, name, old, new, effect):
-    clone.build()
-    clone.edit(name, old, new)
-    clone.build()
-    assert clone.shown() == AT_FIRST | effect
-    clone.edit(name, new, old)
-    translated, compiled = clone.build()
-    assert translated == 0 < compiled and clone.shown() == AT_FIRST
-
-
+@pytest.mark.long
 def test_a_python_module_with_a_pxd_is_compiled_and_follows_both_files(clone):
     (clone.folder / "engine/typed.py").write_text("def half(number):\n    return number / 2\n")
     (clone.folder / "engine/typed.pxd").write_text("cpdef half(long number)\n")
@@ -141,11 +137,6 @@ def test_a_python_module_with_a_pxd_is_compiled_and_follows_both_files(clone):
         clone.run(*ask)
 
 
-def test_a_flag_from_the_environment_is_not_served_from_the_caches(clone):
-    clone.build()
-    assert clone.build(CPPFLAGS="-DFLAG=4") == (0, 2) and clone.shown() == AT_FIRST | {"flag": 4}
-
-
 def test_a_damaged_cache_counts_as_empty(tmp_path, caches):
     shutil.copytree(caches, tmp_path / "caches")
     for kept in (tmp_path / "caches").rglob("probe.c-*.gz"):
@@ -154,6 +145,7 @@ def test_a_damaged_cache_counts_as_empty(tmp_path, caches):
     assert clone.build() == (1, 2) and clone.shown() == AT_FIRST
 
 
+@pytest.mark.long
 def test_the_build_does_without_caches_that_it_cannot_write(tmp_path):
     (tmp_path / "file").touch()
     clone = Clone(tmp_path / "clone", tmp_path / "file")
@@ -166,7 +158,7 @@ def test_the_fingerprints_of_our_modules_have_every_pxd_that_cython_has_read():
     sources = eval(subprocess.check_output([sys.executable, "-c", script], cwd=ROOT))
     assert sources
     for module, paths in sources.items():
-        text = (ROOT / module.replace(".", "/")).with_suffix(".c").read_text()
-        read = {name.replace(".", "/") + ".pxd"
-                for name in re.findall(r'^/\* Module declarations from "(.*)" \*/', text, re.MULTILINE)}
+        text = (ROOT / module.replace(".", "/")).with_suffix(".c").read_bytes()
+        read = {name.decode().replace(".", "/") + ".pxd"
+                for name in re.findall(rb'Module declarations from "(.*)" \*/', text)}
         assert {name for name in read if (ROOT / name).exists()} <= set(map(os.path.normpath, paths)), module

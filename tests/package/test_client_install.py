@@ -1,4 +1,4 @@
-"""The client installs by itself, without a compiler, and shares no file with the server.
+"""What the wheels install. The client needs no compiler, and shares no file with the server.
 
 Each test makes a new environment, and needs the package index that `make build` uses."""
 
@@ -8,15 +8,19 @@ import shutil
 import subprocess
 import sys
 import venv
+import zipfile
 from pathlib import Path
 
 import pytest
 
 from resp_kv import __version__
 from tests.e2e.server import Node
-from tests.package.test_wheel import BUILT, wheel_without_modules
 
 ROOT = Path(__file__).parents[2]
+# Those of a container image, whose build would fail without one that the wheel needs.
+SOURCES = [line[1:] for line in (ROOT / ".dockerignore").read_text().splitlines() if line.startswith("!")]
+BUILT = shutil.ignore_patterns("*.c", "*.so", "*.pyc")
+BUILD = "from setuptools import build_meta; build_meta.build_wheel('dist')"
 WITHOUT_COMPILER = os.environ | {"CC": "/bin/false", "CXX": "/bin/false"}
 PROGRAM = """
 import sys
@@ -64,6 +68,32 @@ def url(tmp_path_factory):
         yield f"redis://127.0.0.1:{node.port}/1"
 
 
+@pytest.fixture(scope="module")
+def server_wheel(tmp_path_factory):
+    """It is built without the compiled modules, which take minutes."""
+    folder = tmp_path_factory.mktemp("server")
+    for name in SOURCES:
+        if (ROOT / name).is_dir():
+            shutil.copytree(ROOT / name, folder / name, ignore=BUILT)
+        else:
+            shutil.copy(ROOT / name, folder)
+    subprocess.run([sys.executable, "-c", BUILD],
+                   cwd=folder, env=os.environ | {"RESP_KV_MODULES": "no"}, capture_output=True, check=True)
+    [wheel] = (folder / "dist").iterdir()
+    return wheel
+
+
+def test_three_packages_and_the_sample_files(server_wheel):
+    with zipfile.ZipFile(server_wheel) as archive:
+        names = archive.namelist()
+    assert {name.partition("/")[0] for name in names if not name.startswith("resp_kv-")} == {
+        "cluster", "engine", "resp_kv"}
+    for wanted in ("resp_kv/config/loader.py", "scripting/sandbox.lua", "page/console.js",
+                   "share/resp-kv/resp-kv.conf", "share/resp-kv/sample-three-nodes/node-1.conf",
+                   "share/resp-kv/resp-kv.service"):
+        assert any(name.endswith(wanted) for name in names), wanted
+
+
 def check_client_alone(environment, url):
     installed = environment.installed()
     assert installed.keys() == {"redis", "resp-kv-client"}
@@ -75,7 +105,7 @@ def check_client_alone(environment, url):
     assert environment.run(PROGRAM.format(package="resp_kv_client"), url) == "eggs milk\n"
 
 
-def test_from_a_wheel_and_beside_the_server(tmp_path, url):
+def test_from_a_wheel_and_beside_the_server(tmp_path, url, server_wheel):
     pip("wheel", "--no-deps", "--wheel-dir", tmp_path / "wheels", ROOT / "resp_kv/client")
     [wheel] = (tmp_path / "wheels").iterdir()
     assert wheel.name.endswith("-py3-none-any.whl")
@@ -83,7 +113,7 @@ def test_from_a_wheel_and_beside_the_server(tmp_path, url):
     environment.pip("install", "--no-compile", wheel)
     check_client_alone(environment, url)
 
-    environment.pip("install", "--no-compile", "--no-deps", f"{wheel_without_modules(tmp_path)}[client]")
+    environment.pip("install", "--no-compile", "--no-deps", f"{server_wheel}[client]")
     installed = environment.installed()
     assert set(installed["resp-kv"][1]).isdisjoint(installed["resp-kv-client"][1])
     environment.pip("uninstall", "--yes", "resp-kv-client")

@@ -1,5 +1,7 @@
 """A release run records each outcome, goes on where it was interrupted, and says what is missing."""
 
+import os
+import subprocess
 import sys
 from pathlib import Path
 
@@ -32,7 +34,7 @@ def test_last(): pass
 IDLE_SUITE = '''
 import os
 
-def test_priority(): assert os.sched_getscheduler(0) == os.SCHED_IDLE or os.nice(0) == 19
+def test_priority(): assert os.path.exists("lowered")
 '''
 
 
@@ -47,6 +49,10 @@ def test_a_run_is_resumed_until_the_code_changes(tmp_path, monkeypatch, capsys):
     (tmp_path / "test_some.py").write_text(SUITE)
     (tmp_path / "test_idle.py").write_text(IDLE_SUITE)
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2]))
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.setenv("PYTEST_PLUGINS", "xdist.plugin")
+    # At idle priority, a pytest would wait for minutes beside the other tests.
+    monkeypatch.setattr(run, "lower_priority", (tmp_path / "lowered").touch)
     monkeypatch.setattr(run, "ROOT", tmp_path)
     monkeypatch.setattr(run, "PREPARATION", ("-c", "open('built', 'w')"))
     monkeypatch.setattr(run, "STAGES", {"tests": ("test_some.py",)})
@@ -73,6 +79,12 @@ def test_a_run_is_resumed_until_the_code_changes(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(run, "PREPARATION", ("-c", "raise SystemExit(1)"))
     status, _, ran = release()
     assert status == 1 and ran == []
+
+
+def test_the_simulations_get_the_lowest_priority():
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, preexec_fn=run.lower_priority) as process:
+        assert (os.sched_getscheduler(process.pid) == os.SCHED_IDLE
+                or os.getpriority(os.PRIO_PROCESS, process.pid) == 19)
 
 
 def test_a_line_that_was_cut_costs_no_other_result(tmp_path):

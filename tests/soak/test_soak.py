@@ -12,14 +12,16 @@ from tests.e2e.server import eventually
 from tests.sim.history import OK
 from tests.sim.transactions.workload import Workload
 from tests.soak.banks import Banks, Call
+from tests.soak.clients import Client
 from tests.soak.faults import Faults, is_member, take_out
-from tests.soak.run import soak
+from tests.soak.history import History
+from tests.soak.run import SPREAD, judge, soak
 
 __all__ = ["forking"]
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("seed", [18, 7], ids=["strict", "sloppy"])
+@pytest.mark.parametrize("seed", [pytest.param(18, marks=pytest.mark.long), 7], ids=["strict", "sloppy"])
 def test_nothing_is_wrong_after_a_few_faults(seed):
     assert soak(8, seed, directives=FEW_PARTITIONS) == []
 
@@ -34,6 +36,7 @@ def test_five_nodes_are_one_redis_unless_fallbacks_count(is_sloppy, runs):
     assert (fault is not None) == (is_sloppy == "yes"), fault
 
 
+@pytest.mark.long
 def test_what_one_replica_says_is_found_to_be_too_little():
     """W=1 and R=1 promise nothing, and the judge must notice. The seed decides the faults, but real timing
     decides whether a read meets a stale replica, so the search takes up to six runs."""
@@ -64,9 +67,17 @@ def test_a_guest_dies_only_after_its_admission(tmp_path, monkeypatch):
             take_out(client, "KV.REMOVE", client.cluster("MYID").decode())
 
 
-def test_a_transfer_that_only_a_dead_node_has_is_missed_in_its_bank(tmp_path):
-    """Random faults leave a bank at level ONE intact now and then, so these are scripted."""
-    banks, workload = Banks(), Workload(random.Random(1), sloppy=False)
+def test_what_only_a_dead_node_has_is_missed_by_clients_by_the_judge_and_in_a_bank(tmp_path):
+    """Random faults leave the data at level ONE intact now and then, so these are scripted."""
+    banks, workload, history = Banks(), Workload(random.Random(1), sloppy=False), History(SPREAD)
+
+    def work_at(node):
+        client = Client(node.port, [node], history, seed=1, strict=True, pause_s=0)
+        for _ in range(200):
+            client.step()
+
+    def is_loss_found():
+        return any("overwritten" in fault or "gone" in fault for fault in history.faults)
 
     def transfer_at(node):
         with Call(banks, banks.current(), node) as call:
@@ -78,10 +89,16 @@ def test_a_transfer_that_only_a_dead_node_has_is_missed_in_its_bank(tmp_path):
         cluster.kill(1)
         cluster.kill(2)
         eventually(lambda: transfer_at(cluster[0]))
+        work_at(cluster[0])
         banks.judge(cluster[0])
-        assert banks.faults == []
+        assert banks.faults == history.faults == []
         cluster.kill(0)
         for number in (1, 2):
             cluster[number].start()
         banks.judge(cluster[1])
+        judge(SimpleNamespace(nodes=cluster.nodes[1:]), history)
+        assert is_loss_found()
+        history.faults.clear()
+        work_at(cluster[1])
+        assert is_loss_found()
     assert len(banks.faults) == 1 and banks.faults[0].startswith("{bank0}")

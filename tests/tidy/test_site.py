@@ -10,8 +10,12 @@ ROOT = Path(__file__).parents[2]
 
 
 @pytest.mark.slow
-def test_it_is_built_without_a_warning(tmp_path):
-    done = subprocess.run([sys.executable, "-m", "sphinx", "-W", "--keep-going", "-q", "-c", "docs", ".",
-                           str(tmp_path)], cwd=ROOT, capture_output=True, text=True)
+@pytest.mark.parametrize(("builder", "page"), [
+    ("dummy", ".doctrees/docs/internals/engine.doctree"),
+    pytest.param("html", "docs/internals/engine.html", marks=pytest.mark.long)], ids=["dummy", "html"])
+def test_it_is_built_without_a_warning(tmp_path, builder, page):
+    """The builder `dummy` reads all pages and resolves their links, but writes no HTML."""
+    done = subprocess.run([sys.executable, "-m", "sphinx", "-b", builder, "-W", "--keep-going", "-q", "-c",
+                           "docs", ".", str(tmp_path)], cwd=ROOT, capture_output=True, text=True)
     assert (done.returncode, done.stderr) == (0, "")
-    assert (tmp_path / "docs/internals/engine.html").exists()
+    assert (tmp_path / page).exists()

@@ -10,10 +10,9 @@
 import re
 from pathlib import Path
 
-import pytest
-
 ROOT = Path(__file__).parents[2]
 OURS = ("resp_kv", "cluster", "engine")
+TOP = ("resp_kv/shell", "resp_kv/cli", "resp_kv/__main__.py")
 WORLD = {"asyncio", "os", "random", "secrets", "socket", "threading", "time", "uuid"}
 IMPORT = re.compile(
     r"^\s*(?:c?import\s+([\w., ]+)|from\s+([\w.]+)\s+c?import\b\s*\(?([\w, ]*))", re.MULTILINE
@@ -40,80 +39,34 @@ def sources(*folders):
                 yield path
 
 
-def allowed(path):
-    """The names that a file may import from, longest match decides."""
-    inner = path.relative_to(ROOT).with_suffix("").as_posix().replace("/", ".")
-    if not inner.startswith("resp_kv"):
-        return {inner.partition(".")[0]}
-    if inner.startswith(("resp_kv.cli.", "resp_kv.__main__")):
-        return set(OURS)
-    if inner.startswith("resp_kv.shell"):
-        return {"resp_kv", "cluster", "engine"}
-    return {"resp_kv", "cluster"}
+def imports(folders, *modules, outside=()):
+    """Return as sentences the imports of these modules in these folders, but for the paths `outside`."""
+    prefixes = tuple(f"{module}." for module in modules)
+    return [f"{path.relative_to(ROOT)} imports {name}" for path in sources(*folders)
+            if not any(path.is_relative_to(ROOT / place) for place in outside)
+            for name in imports_of(path) if f"{name}.".startswith(prefixes)]
 
 
-@pytest.mark.parametrize("folder", OURS)
-def test_arrows(folder):
-    wrong = [
-        f"{path.relative_to(ROOT)} imports {name}"
-        for path in sources(folder)
-        for name in imports_of(path)
-        if name.partition(".")[0] in OURS and name.partition(".")[0] not in allowed(path)
-    ]
-    assert wrong == []
-
-
-def test_only_the_command_line_reaches_shell_and_cli():
-    wrong = [
-        f"{path.relative_to(ROOT)} imports {name}"
-        for path in sources("resp_kv")
-        for name in imports_of(path)
-        if f"{name}.".startswith(("resp_kv.shell.", "resp_kv.cli."))
-        and path.relative_to(ROOT).parts[1] not in ("shell", "cli", "__main__.py")
-    ]
-    assert wrong == []
+def test_arrows():
+    assert imports(["engine"], "cluster", "resp_kv") == imports(["cluster"], "engine", "resp_kv") == []
+    assert imports(["resp_kv"], "engine", "resp_kv.shell", "resp_kv.cli", outside=TOP) == []
 
 
 def test_client_knows_only_itself():
-    wrong = [
-        f"{path.relative_to(ROOT)} imports {name}"
-        for path in sources("resp_kv/client")
-        for name in imports_of(path)
-        if name.partition(".")[0] in OURS
-    ]
-    wrong += [path.name for path in sources("resp_kv/client") if "from .." in path.read_text()]
-    assert wrong == []
+    assert imports(["resp_kv/client"], *OURS) == []
+    assert [path.name for path in sources("resp_kv/client") if "from .." in path.read_text()] == []
 
 
 def test_nobody_knows_the_client():
-    wrong = [
-        f"{path.relative_to(ROOT)} imports {name}"
-        for path in sources(*OURS)
-        for name in imports_of(path)
-        if f"{name}.".startswith("resp_kv.client.")
-        and path.relative_to(ROOT).parts[:2] != ("resp_kv", "client")
-    ]
-    assert wrong == []
+    assert imports(OURS, "resp_kv.client", outside=["resp_kv/client"]) == []
 
 
 def test_cluster_touches_no_outside_world():
-    wrong = [
-        f"{path.relative_to(ROOT)} imports {name}"
-        for path in sources("cluster")
-        for name in imports_of(path)
-        if name.partition(".")[0] in WORLD
-    ]
-    assert wrong == []
+    assert imports(["cluster"], *WORLD) == []
 
 
 def test_engine_has_no_threads_and_one_door_to_the_system():
-    wrong = [
-        f"{path.relative_to(ROOT)} imports {name}"
-        for path in sources("engine")
-        for name in imports_of(path)
-        if name.partition(".")[0] in WORLD - {"os", "threading"}  # locks are fine, threads not
-    ]
-    assert wrong == []
+    assert imports(["engine"], *WORLD - {"os", "threading"}) == []         # locks are fine, threads not
     touching = [
         str(path.relative_to(ROOT))
         for path in sources("engine")

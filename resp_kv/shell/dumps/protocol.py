@@ -7,8 +7,7 @@ partitions of a spread one. Requests are the body of an `X` frame: DUMP_REQUEST,
     READ id                                             the next message, after a short wait at most
     CLOSE id
 
-The parts of a spread database are read in steps (together.py). READ gives the
-messages of each step.
+The parts of a spread database are read in steps (together.py). READ gives the messages of each step.
 
     JOIN id level database (first slot, last slot)+     as OPEN, but it only catches up
     PIN id, CHECK id, SEND id

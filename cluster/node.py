@@ -104,7 +104,7 @@ class ClusterNode(membership.Events):
         self.certain_time = CertainTime(env.clock, wall_ms(env.store.greatest_hlc()))
         self.replica = IndexedReplica(env)
         self.coordinator = Coordinator(env, self.replica)
-        self.coordinator.leases.limit = LeaseLimit(env, self.coordinator.leases, lease_limit)
+        self.coordinator.leases.grantor.limit = LeaseLimit(env, self.coordinator.leases.grantor, lease_limit)
         self.logs = self.coordinator.logs = CommitLogs(self.coordinator)
         self.replica.is_logged = self.logs.full_disks.is_logged
         self.locks = Locks(self.env, SharedReads(self.env))
@@ -255,7 +255,7 @@ class ClusterNode(membership.Events):
         document, standings, coordinator = self.document, self.standings, self.coordinator
         return (document is not None and document.is_at_rest and not document.unsettled
                 and len(standings.living) == len(standings.others) and standings.disk_judge.is_at_rest
-                and self.env.steady_ms() >= coordinator.leases.distant_ms
+                and self.env.steady_ms() >= coordinator.leases.holder.distant_ms
                 and not (standings.demoted or standings.reviews.welcomes or self.register.wishes
                          or self.gathering.offers or self.repairer.rate.later or self.mender.work
                          or self.repairer.has_backlog or coordinator.behind.requests
@@ -304,7 +304,7 @@ class ClusterNode(membership.Events):
 
     def halt(self):
         """Its caller is in the middle of a change, so all that can wait is left to a turn of its own."""
-        self.coordinator.leases.give_back()
+        self.coordinator.leases.holder.give_back()
         self.membership.stop()
         self.env.call_later(0, self.withdraw)
 

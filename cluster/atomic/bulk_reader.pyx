@@ -93,7 +93,7 @@ cdef class BulkReader(KeyReader):
     def compare(self, list keys):
         self.outstanding += 1
         self.comparisons += 1
-        comparison = Comparison(self.coordinator.requests, self.coordinator.leases, keys,
+        comparison = Comparison(self.coordinator.requests, self.coordinator.leases.holder, keys,
                                 self.view.meets_plain_writes())
         try:
             comparison.begin(self.level, self.timeout_ms, ComparisonSink(self))

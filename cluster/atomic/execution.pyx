@@ -540,7 +540,7 @@ cdef class Execution(Proposer):
         overwritten, for their stamps."""
         if self.leader is not None and asks_others(self) and not (
                 self.plan.need(self.read_level, False).leased
-                and self.coordinator.leases.covers_clocks(self.plan, self.view.source.run_ms)):
+                and self.coordinator.leases.holder.covers_clocks(self.plan, self.view.source.run_ms)):
             return self.task.named_keys()
         return self.task.further_reads()
 
@@ -711,4 +711,4 @@ cdef bint asks_others(Execution execution) except -1:
     except BadLevel:                       # its read will report that
         return False
     return not need.met(1 << execution.plan.mine) and not (
-        need.leased and execution.coordinator.leases.covers_partitions(execution.partitions()))
+        need.leased and execution.coordinator.leases.holder.covers_partitions(execution.partitions()))

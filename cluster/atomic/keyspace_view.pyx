@@ -606,7 +606,7 @@ cdef bint is_beside_leader(View view, bytes stored) except -1:
         return False
     cdef Plan plan = coordinator.roster.plan_of(stored)
     cdef int level = view.execution.task.levels.write, me = coordinator.roster.me
-    cdef int open_leader = coordinator.leases.open_leader(plan, level) - 1
+    cdef int open_leader = coordinator.leases.grantor.open_leader(plan, level) - 1
     if open_leader in (-1, me) and coordinator.roster.preferred(plan, level) == me:
         return False
     if plan.near == plan.everywhere:

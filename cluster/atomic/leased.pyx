@@ -1,6 +1,6 @@
 """This node's own replica as a Database, for reads that it answers at once and alone.
 
-A key is shown only if the read lease proves that no acknowledged write of it is missing (leases/leases.pyx).
+A key is shown only if the read lease proves that no acknowledged write of it is missing (leases/holder.pyx).
 Any other key is PENDING, and the command then takes its usual route. So a read costs what it does on a single
 node, and one look at the lease.
 

@@ -89,9 +89,9 @@ cdef class LoggedExecution(Execution):
         """Return whether `begin` is called again, because the read lease is about to come. An idle partition
         gives it up, and without it a script would run again for the keys that it finds."""
         leases = self.coordinator.leases
-        if not (self.has_asked_lease or self.shares_reads) and leases.ask_at_once(self.plan):
+        if not (self.has_asked_lease or self.shares_reads) and leases.holder.ask_at_once(self.plan):
             self.has_asked_lease, self.lease_trips = True, LEASE_ROUND_TRIPS
-        if not self.lease_trips or leases.covers_partitions((self.plan.partition,)):
+        if not self.lease_trips or leases.holder.covers_partitions((self.plan.partition,)):
             return False
         self.lease_trips -= 1
         self.coordinator.read(self.key, self.leader.level, self.levels.read_timeout_ms, RoundTrip(self),

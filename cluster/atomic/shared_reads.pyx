@@ -224,7 +224,8 @@ cdef tuple conditions_of(Execution execution, bytes key):
         return None
     return (key, execution.read_level, execution.read_flags(), execution.levels.read_timeout_ms,
             None if leader is None else (leader.log.group, leader.term), plan.since, plan.readable,
-            coordinator.sweeps.holds.rounds, coordinator.leases.dropped_beat, coordinator.roster.work.signals)
+            coordinator.sweeps.holds.rounds, coordinator.leases.holder.dropped_beat,
+            coordinator.roster.work.signals)
 
 
 cdef bint is_stored(Coordinator coordinator, Read request) except -1:

@@ -274,7 +274,7 @@ cdef class LeaderSource(Source):
             return 0 <= plan.mine < plan.readable
         if lacks_many(self) and self.is_synchronous():
             return is_only_replica(plan)
-        if may_read_alone(plan, self.level) and self.coordinator.leases.covers(
+        if may_read_alone(plan, self.level) and self.coordinator.leases.holder.covers(
                 plan, key, len(key), self.run_ms):
             return True
         return is_only_replica(plan) or has_shared_read(self, key)
@@ -395,7 +395,8 @@ cdef class LeaderSource(Source):
             return False
         cdef Plan plan = coordinator.roster.plan_of(key)
         if plan is not self.overlay.stamped_plan and (is_only_replica(plan) or (
-                may_read_alone(plan, self.level) and coordinator.leases.covers_clocks(plan, self.run_ms))):
+                may_read_alone(plan, self.level)
+                and coordinator.leases.holder.covers_clocks(plan, self.run_ms))):
             if coordinator.env.store.greatest_hlc() <= self.clock.last:
                 self.overlay.stamped_plan = plan
         return plan is self.overlay.stamped_plan

@@ -368,7 +368,7 @@ class Election:
     def has_won(self, plan: Any, need: Any, voters: list[int]) -> bool:
         """The candidate's replica is bound by its leases like any other, unless their holder has voted."""
         now_ms = self.env.steady_ms()
-        if now_ms < self.coordinator.leases.free_ms and len(voters) > 1:
+        if now_ms < self.coordinator.leases.grantor.free_ms and len(voters) > 1:
             return False
         if now_ms < self.log.lease_ms and self.log.leader != -1 and self.log.leader not in self.ballots:
             return False

@@ -3,7 +3,7 @@
 A leader that has not heard of a plain write may have an entry in flight that was built without it and has a
 later stamp. Whenever that entry is chosen, it replaces the write. Refusing the entry is not enough, since the
 next election may find it in the leader's own log. So while a term is open, a replica's acknowledgement of a
-plain write names the leader (leases/leases.pyx), and counts only when that has heard of the write.
+plain write names the leader (leases/grantor.pyx), and counts only when that has heard of the write.
 
 The fence decides what happens when it has not:
 

@@ -15,6 +15,7 @@ from cluster.commits.leader cimport Leader
 from cluster.commits.log cimport ReplicaLog, member_in
 from cluster.commits.lookahead cimport DEPTHS, prefetch_log
 from cluster.commits.patched_entries cimport PATCHED_FORMAT, heads_in, long_values, rebuilt_body
+from cluster.leases.holder cimport count_write
 from cluster.quorum.plan cimport Plan
 from cluster.requests.coordinator cimport Coordinator
 from cluster.storage.replica cimport COLD, slot_of
@@ -214,7 +215,7 @@ cdef class Append:
 
     cdef int follow(self, object link) except -1:
         """Follow the leader of each logged entry, and answer."""
-        cdef uint32_t granted_ms = self.coordinator.leases.granted_ms(self.frame.header.timeout_ms)
+        cdef uint32_t granted_ms = self.coordinator.leases.grantor.granted_ms(self.frame.header.timeout_ms)
         cdef uint64_t lease_ms = self.coordinator.env.steady_ms() + granted_ms
         cdef AppendedHeader answer, row
         cdef Py_ssize_t at
@@ -237,8 +238,9 @@ cdef class Append:
 
     cdef int follow_one(self, Received* entry, uint64_t lease_ms, AppendedHeader* answer) except -1:
         """Grant the leader lease for a logged entry, and apply it if it is chosen. The answer then names who
-        else has to hear of it before this replica counts (leases/leases.pyx)."""
+        else has to hear of it before this replica counts (leases/grantor.pyx)."""
         cdef Leader leader = self.logs.leader_of(entry.head.group)
+        cdef int partition = entry.head.group >> 1
         cdef uint32_t left_ms = 0
         if entry.status == LOGGED:
             leader.log.leader, leader.log.lease_ms = self.member, max(leader.log.lease_ms, lease_ms)
@@ -249,7 +251,8 @@ cdef class Append:
                 entry.status = UNCOUNTED
             elif self.frame.header.flags & AT_ONCE and self.is_applied(entry):
                 entry.status = STORED
-                answer.named = self.coordinator.leases.named(entry.head.group >> 1, self.member, 0, &left_ms)
+                count_write(self.coordinator.leases.holder, partition, self.member)
+                answer.named = self.coordinator.leases.grantor.named(partition, self.member, 0, &left_ms)
             if entry.status == STORED or (entry.status == LOGGED and not entry.count
                                           and self.frame.header.flags & AT_ONCE):
                 leader.log.note_decided(entry.head.term)

@@ -45,5 +45,5 @@ def check_leases(election: Any, action: str, consenting: list[int]) -> None:
     log, halt, now_ms = election.log, election.env.halt, election.env.steady_ms()
     if now_ms < log.lease_ms and log.leader not in (-1, *consenting):
         halt(f"log {log.group} {action} during the lease of member {log.leader}")
-    if now_ms < election.coordinator.leases.free_ms and len(election.voters_of(election.plan)) > 1:
+    if now_ms < election.coordinator.leases.grantor.free_ms and len(election.voters_of(election.plan)) > 1:
         halt(f"log {log.group} {action} while a lease from before the start may still run")

@@ -331,7 +331,7 @@ cdef class Leader:
         elif not error.is_open:
             error = LEADER_LOST
         if result == UNKNOWN:              # the next leader may commit what reads under the lease would miss
-            self.writes.leases.drop(self.log.partition)
+            self.writes.leases.holder.drop(self.log.partition)
         self.queue.clear()
         self.resign()
         for entry in entries:
@@ -861,5 +861,5 @@ cdef bytes frame_for(Entry first, bytes body, bint at_once):
     header.request, header.sent_hlc = first.request.id, first.leader.env.clock.last
     header.flags = AT_ONCE * at_once | RECOVERED * first.leader.is_recovering
     if first.leader.roster.farthest_ms and not first.leader.log.is_local:
-        header.timeout_ms = first.leader.writes.leases.held[first.plan.partition].length_ms
+        header.timeout_ms = first.leader.writes.leases.holder.held[first.plan.partition].length_ms
     return make_frame(APPEND, &header, first.request.key, 2, body, len(body))

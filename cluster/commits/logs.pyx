@@ -63,7 +63,7 @@ cdef class CommitLogs(FrameHandler):
         self.seen_writes, self.older_seen_writes = set(), set()
         self.seen_window = SeenWindow(coordinator.env)
         coordinator.leases.renewals.on_notices = self.receive_notices
-        coordinator.leases.fence = Fence(self)
+        coordinator.leases.grantor.fence = Fence(self)
         self.full_disks = FullDisks(coordinator, self.leaders)
         self.kept, self.readiness = KeptEntries(coordinator), Readiness(self)
 
@@ -121,7 +121,8 @@ cdef class CommitLogs(FrameHandler):
             leader = self.leaders[group] = self.by_group[group] = Leader(
                 self.coordinator.writes, log, LOCAL_QUORUM if log.is_local else QUORUM, self.notices)
             leader.election = Election(self, leader)
-            leader.log.named_leader = &self.coordinator.leases.given[plan.partition].leaders[group & 1]
+            leader.log.named_leader = (
+                &self.coordinator.leases.grantor.given[plan.partition].leaders[group & 1])
             leader.log.publish()
             if log.count:
                 self.watched[group] = None
@@ -194,7 +195,7 @@ cdef class CommitLogs(FrameHandler):
             self.readiness.tick()
             self.find_abandoned(now_ms)
             self.local_logs.save()
-            self.coordinator.leases.fence.forget_old()
+            self.coordinator.leases.grantor.fence.forget_old()
             self.full_disks.tick()
             self.slots.has_full_peers = bool(self.full_disks.until_ms)
         if now_ms >= self.forget_seen_ms:

@@ -23,7 +23,7 @@ cdef inline void prefetch_log(CommitLogs logs, int group, int depth) noexcept:
     if depth == 0:
         prefetch_object(PyList_GET_ITEM(logs.by_group, group), sizeof(Leader))
         prefetch_object(PyList_GET_ITEM(logs.roster.plans, group >> 1), sizeof(Plan))
-        prefetch_line(&logs.coordinator.leases.given[group >> 1].shared_ms)
+        prefetch_line(&logs.coordinator.leases.grantor.given[group >> 1].shared_ms)
         return
     cdef Leader leader = <Leader>PyList_GET_ITEM(logs.by_group, group)
     if leader is None:

@@ -37,7 +37,8 @@ class Readiness:
         plan, now_ms = leader.election.plan, self.coordinator.env.monotonic_ms
         if leader.log.is_local or leader.role is not Role.FOLLOWER or not self.is_distant_leader(plan):
             return
-        self.coordinator.leases.ask_at_once(plan)  # or the command would read from afar after the election
+        # Otherwise the command would read from afar after the election.
+        self.coordinator.leases.holder.ask_at_once(plan)
         if plan.partition != self.last_partition and self.rest_until_ms <= now_ms < self.recent_until_ms:
             self.partitions = deque(range(len(self.roster.plans)))
             self.rest_until_ms = now_ms + REST_MS

@@ -41,7 +41,7 @@ class Voter:
         plan, now_ms = self.election.plan, self.coordinator.env.steady_ms()
         is_preferred = plan.mine >= 0 and self.member == self.roster.responsive(plan, self.leader.level)
         # A process that has just started may have granted a lease that it has forgotten.
-        forgotten_ms = self.coordinator.leases.free_ms - now_ms
+        forgotten_ms = self.coordinator.leases.grantor.free_ms - now_ms
         if plan.since != self.since or plan.mine < 0:
             self.send(Vote.OTHER_PLAN)
         elif forgotten_ms > 0:

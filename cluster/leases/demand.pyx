@@ -12,7 +12,8 @@ a cluster client reads only those.
 docs/decisions/0092-waking-fewer-nodes.md has the alternatives.
 """
 
-from cluster.leases.leases cimport Held
+from cluster.leases.grantor cimport is_shareable
+from cluster.leases.holder cimport Held
 from libc.stdint cimport uint32_t
 
 from cluster.quorum import levels
@@ -30,57 +31,57 @@ cdef struct Breadth:           # partitions, since the last renewal
     uint32_t read, written     # of the others
 
 
-cdef int revise_demand(Leases leases, int fading_shift) except -1:
+cdef int revise_demand(Holder holder, int fading_shift) except -1:
     """Take in the reads and writes since the last renewal. Earlier counts lose their share of
     2 ** -fading_shift."""
     cdef Held* held
     cdef int partition
-    cdef Breadth breadth = breadth_of(leases)
-    cdef float trend = trend_of(breadth.read, leases.reads_a_write * breadth.written)
-    leases.own_breadth = faded(leases.own_breadth, fading_shift) + breadth.own
-    leases.other_breadth = faded(leases.other_breadth, fading_shift) + breadth.read
-    for partition in range(leases.partitions):
-        held = &leases.held[partition]
-        add_debt(held, trend + leases.reads_a_write * held.writes - held.reads)
+    cdef Breadth breadth = breadth_of(holder)
+    cdef float trend = trend_of(breadth.read, holder.reads_a_write * breadth.written)
+    holder.own_breadth = faded(holder.own_breadth, fading_shift) + breadth.own
+    holder.other_breadth = faded(holder.other_breadth, fading_shift) + breadth.read
+    for partition in range(holder.partitions):
+        held = &holder.held[partition]
+        add_debt(held, trend + holder.reads_a_write * held.writes - held.reads)
         held.earlier_reads = faded(held.earlier_reads + held.reads, fading_shift)
         held.reads = held.writes = 0
     return 0
 
 
-cdef bint is_wanted_ahead(Leases leases, Plan plan) except -1:
+cdef bint is_wanted_ahead(Holder holder, Plan plan) except -1:
     """Return whether a partition is likely to be used soon, because so many others are."""
-    if leases.own_breadth + leases.other_breadth < BREADTH_MIN:
+    if holder.own_breadth + holder.other_breadth < BREADTH_MIN:
         return False
     if plan.mine < 0 or plan.near != plan.everywhere:
         return False
-    return leases.other_breadth >= BREADTH_MIN or is_first(leases, plan)
+    return holder.other_breadth >= BREADTH_MIN or is_first(holder, plan)
 
 
-cdef bint is_worth_sharing(Leases leases, Plan plan) noexcept:
+cdef bint is_worth_sharing(Holder holder, Plan plan) noexcept:
     """Return whether so much is read at this replica that writes shall wait for it. None shall for one that
     is slow or behind."""
-    cdef Held* held = &leases.held[plan.partition]
-    if held.is_mostly_written or not leases.is_shareable(plan):
+    cdef Held* held = &holder.held[plan.partition]
+    if held.is_mostly_written or not is_shareable(plan):
         return False
-    if leases.roster.demoted[plan.partition] >> plan.mine & 1:
+    if holder.roster.demoted[plan.partition] >> plan.mine & 1:
         return False
-    return leases.other_breadth >= BREADTH_MIN or (
-        held.earlier_reads + held.reads > leases.reads_min + leases.reads_a_write * held.writes)
+    return holder.other_breadth >= BREADTH_MIN or (
+        held.earlier_reads + held.reads > holder.reads_min + holder.reads_a_write * held.writes)
 
 
-cdef bint is_first(Leases leases, Plan plan) except -1:
-    return leases.roster.preferred(plan, QUORUM) == leases.roster.me
+cdef bint is_first(Holder holder, Plan plan) except -1:
+    return holder.roster.preferred(plan, QUORUM) == holder.roster.me
 
 
-cdef Breadth breadth_of(Leases leases) except *:
+cdef Breadth breadth_of(Holder holder) except *:
     cdef Breadth breadth = Breadth(0, 0, 0)
     cdef Held* held
     cdef int partition
-    for partition in range(leases.partitions):
-        held = &leases.held[partition]
+    for partition in range(holder.partitions):
+        held = &holder.held[partition]
         if not (held.used or held.reads or held.writes):
             continue
-        if is_first(leases, leases.roster.plans[partition]):
+        if is_first(holder, holder.roster.plans[partition]):
             breadth.own += held.used
         else:
             breadth.read += held.reads != 0

@@ -29,7 +29,7 @@ cdef class WriteIntents:
     cdef int named(self, const char* key, Py_ssize_t key_bytes, int member, int named,
                    uint32_t* left_ms) except -1:
         """Return who has to hear of a write that `member` coordinates, beside whoever is `named` already, in
-        the form of Leases.named. Raise `left_ms` to the end of the intent."""
+        the form of Grantor.named. Raise `left_ms` to the end of the intent."""
         cdef int reader
         cdef uint64_t until_ms, rival_until_ms
         if not self.newer and not self.older:

@@ -21,10 +21,10 @@ UNUSED_MS = 60_000             # after the last long lease, the limit is lowered
 
 
 class LeaseLimit:
-    """Sets `leases.free_ms`. `stored` is the content of the file at the start, or None."""
+    """Sets `grantor.free_ms`. `stored` is the content of the file at the start, or None."""
 
-    def __init__(self, env: Any, leases: Any, stored: bytes | None) -> None:
-        self.env, self.leases = env, leases
+    def __init__(self, env: Any, grantor: Any, stored: bytes | None) -> None:
+        self.env, self.grantor = env, grantor
         self.started_ms: int = env.steady_ms()
         self.stored_ms = 0 if stored is None else limit_in(stored)     # the file has at least this
         self.lower_ms = self.started_ms + (UNUSED_MS if self.stored_ms else 0)
@@ -53,8 +53,8 @@ class LeaseLimit:
             self.store(SHORTEST_MS)
 
     def wait_out(self, length_ms: int) -> None:
-        self.leases.free_ms = self.started_ms + length_ms + length_ms // 50
-        self.lower_ms = max(self.lower_ms, self.leases.free_ms)
+        self.grantor.free_ms = self.started_ms + length_ms + length_ms // 50
+        self.lower_ms = max(self.lower_ms, self.grantor.free_ms)
 
     def store(self, limit_ms: int) -> None:
         """A lower limit holds at once, and a higher one when it is on the disk."""

@@ -2,6 +2,9 @@ from cluster.bus.headers cimport LeaseHeader
 from cluster.bus.wire cimport Frame
 from cluster.environment cimport Environment
 
+cdef enum:
+    PAIR_BYTES = 8                         # of one partition in the body of a frame
+
 
 cdef class Renewals:
     cdef Environment env

@@ -203,10 +203,10 @@ class Repairer:
     def knows(self, partition, since):
         """KNOWS, IDLE, COMPLETE and SETTLED bits (format.py). A lease of an earlier epoch must be over, also
         one that this node has forgotten in a restart."""
-        leases = self.coordinator.leases
+        grantor = self.coordinator.leases.grantor
         is_known = partition < len(self.assignments) and self.saved_epoch >= since and (
             self.assignments[partition].since >= since
-            and not leases.is_given(partition, since) and self.env.steady_ms() >= leases.free_ms)
+            and not grantor.is_given(partition, since) and self.env.steady_ms() >= grantor.free_ms)
         return (KNOWS * is_known | IDLE * (not self.runs_commands(partition))
                 | COMPLETE * (is_known and self.has_filled(partition))
                 | SETTLED * self.settles_centre(partition, since))

@@ -20,8 +20,9 @@ from cluster.bus.wire cimport (
 from cluster.errors import StoreError
 from cluster.leases.bypasses cimport BYPASSED
 from cluster.leases.coverage cimport AT_HOLDER, has_all
+from cluster.leases.grantor cimport Round
 from cluster.leases.grants cimport ANYBODY
-from cluster.leases.leases cimport Round
+from cluster.leases.holder cimport count_write
 from cluster.quorum.plan cimport Plan
 from cluster.requests.known_values cimport is_offered
 from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN, handed_over
@@ -48,7 +49,8 @@ cdef class Answers:
         if frame.kind == WRITE:
             return self.receive_write(member, link, frame)
         if frame.kind == READ and frame.body_bytes:
-            ComparisonAnswer(self.leases, member, link, frame.header, frame.body[:frame.body_bytes]).begin()
+            ComparisonAnswer(self.leases.grantor, self.replica, member, link, frame.header,
+                             frame.body[:frame.body_bytes]).begin()
             return 0
         if frame.kind == READ:
             return self.receive_read(member, link, frame)
@@ -159,15 +161,15 @@ cdef class Answers:
             self.sweep_holds.release(database, frame.header.hlc)
             return 0
         if not self.clock.believes(frame.header.hlc):
-            self.leases.drop_all()
+            self.leases.holder.drop_all()
             return self.acknowledge(member, link, frame, DRIFTED, 0,
                                     self.clock.doubt(frame.header.hlc).encode())
         try:
             self.replica.sweep(database, frame.header.hlc, frame.header.actor)
             if frame.header.flags & INSISTS:
-                self.leases.give_anew()
+                self.leases.grantor.give_anew()
         except StoreError as error:
-            self.leases.drop_all()
+            self.leases.holder.drop_all()
             return self.acknowledge(member, link, frame, REFUSED, 0, str(error).encode())
         if frame.header.flags & AWAITED and not self.sweep_holds.admit(database, frame.header.hlc):
             return self.acknowledge(member, link, frame, MISSED, self.clock.last, b"")
@@ -203,8 +205,8 @@ cdef class Answers:
         if answer == PENDING:
             return self.chill(member, link, frame)
         if frame.header.flags & INTENT:
-            self.leases.intents.note(frame.key[:frame.key_bytes], member,
-                                     self.leases.granted_ms(frame.header.timeout_ms))
+            self.leases.grantor.intents.note(frame.key[:frame.key_bytes], member,
+                                             self.leases.grantor.granted_ms(frame.header.timeout_ms))
         if answer != FOUND or (frame.header.flags & HINTED and handed_over(&row)):
             header.status = NOTHING
             return self.env.answer(link, make_frame(VERSION, &header, b"", 0, b"", 0))
@@ -237,7 +239,7 @@ cdef class Answers:
         if frame.header.since != 0 and frame.kind != SWEEP and status != STALE:
             self.name_holder(member, frame, status, &header)
         elif frame.kind == SWEEP and frame.header.flags & INSISTS:
-            header.lease_left_ms = self.leases.left_ms()
+            header.lease_left_ms = self.leases.grantor.left_ms()
         if frame.header.flags & QUIET:
             return 0
         header.request, header.sent_hlc = frame.header.request, self.clock.last
@@ -252,13 +254,14 @@ cdef class Answers:
         cdef Plan plan = self.roster.plan_of(frame.key)
         cdef uint32_t left_ms = 0
         if status == REFUSED or status == DRIFTED:
-            return self.leases.drop(plan.partition)
+            return self.leases.holder.drop(plan.partition)
         if not frame.header.flags & QUIET:
-            header.named = self.leases.named_for(
+            count_write(self.leases.holder, plan.partition, member)
+            header.named = self.leases.grantor.named_for(
                 frame.key, frame.key_bytes, round_in(frame, member), &left_ms)
             header.lease_left_ms = left_ms
             if status == APPLIED and may_be_outvoted(plan, frame) and has_all(
-                    self.leases, plan, frame.key[:frame.key_bytes], frame.header.hlc):
+                    self.leases.holder, plan, frame.key[:frame.key_bytes], frame.header.hlc):
                 header.flags = AT_HOLDER
             elif status == SUPERSEDED and frame.kind == WRITE and self.leases.bypasses.may_have_bypassed(
                     frame.key, frame.header.hlc, member):

@@ -34,7 +34,7 @@ cdef int ask_again(Writes writes, Write request) except -1:
     cdef uint32_t unheard = request.plan.everywhere & ~heard_by(tally) & ~request.taken_by
     cdef bytes frame = None
     cdef int i
-    writes.leases.waits += 1
+    writes.waits.asked_again += 1
     charge_silence(writes.roster, request)
     writes.roster.asked_last(request.plan, &silent)
     silent = request.plan.everywhere & ~heard_by(tally) & (silent | ~tally.open)

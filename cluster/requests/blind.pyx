@@ -31,7 +31,8 @@ from cluster.bus.wire cimport (
     make_frame, row_in,
 )
 from cluster.errors import StoreError
-from cluster.leases.leases cimport Round
+from cluster.leases.grantor cimport Round
+from cluster.leases.holder cimport count_write
 from cluster.requests.request cimport database_in
 from cluster.requests.successors cimport note_successor
 from cluster.requests.write cimport (
@@ -120,7 +121,7 @@ cdef class BlindWrites(Course):
         request.tally.need = request.plan.need(request.level, True)
         request.was_newest = request.plan.mine >= 0 and self.is_newest_here(request)
         if request.was_newest and state == AT_COORDINATOR and self.may_pair(request, member):
-            header.pairing_since, request.beat = request.plan.since, self.writes.leases.beat
+            header.pairing_since, request.beat = request.plan.since, self.writes.leases.holder.beat
         if not self.env.send(member, make_frame(
                 FORWARD, <Header*>&header, PyBytes_AS_STRING(request.key), PyBytes_GET_SIZE(request.key),
                 PyBytes_AS_STRING(request.value), PyBytes_GET_SIZE(request.value))):
@@ -235,12 +236,13 @@ cdef class BlindWrites(Course):
                 return False
         except (StoreError, DamagedState):
             return False                   # coordinating meets the same, and tells of it
-        self.writes.leases.mark_written(plan, frame)
+        self.writes.leases.holder.mark_written(plan, frame)
         self.writes.leases.bypasses.note_write(frame.key, row.hlc, row.actor, frame.header.level, member)
         clear_header(&header)
         header.request, header.sent_hlc = frame.header.request, self.clock.last
         header.status, header.hlc, header.actor = PAIRED, row.hlc, row.actor
-        header.named = self.writes.leases.named_for(
+        count_write(self.writes.leases.holder, plan.partition, member)
+        header.named = self.writes.leases.grantor.named_for(
             frame.key, frame.key_bytes, Round(member, frame.header.level, row.hlc, 0, 0), &left_ms)
         header.lease_left_ms = left_ms
         self.env.answer(link, make_frame(OUTCOME, <Header*>&header, b"", 0, b"", 0))

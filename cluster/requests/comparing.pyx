@@ -18,7 +18,8 @@ from cluster.bus.results cimport OPEN, SUCCESS
 from cluster.bus.roster cimport Roster, has_local_log
 from cluster.bus.wire cimport INTENT, READ, SAME, VERSION, Frame, Header, make_frame, take_part, zero
 from cluster.environment cimport Environment
-from cluster.leases.leases cimport Leases
+from cluster.leases.grantor cimport Grantor
+from cluster.leases.holder cimport Holder
 from cluster.placement.keys cimport is_stored_key
 from cluster.quorum.need cimport Need
 from cluster.quorum.plan cimport Plan, readable
@@ -50,7 +51,7 @@ cdef class Comparison(Course):
     to be written (leases/intents.pyx)."""
 
     cdef Requests requests
-    cdef Leases leases
+    cdef Holder holder
     cdef list keys
     cdef dict digests                      # position -> what that replica has answered
     cdef uint32_t beat                     # of the leases, when the question was sent
@@ -58,9 +59,9 @@ cdef class Comparison(Course):
     cdef bint has_intent
     cdef Request request                   # None once it has ended
 
-    def __init__(self, Requests requests, Leases leases, list keys, bint has_intent):
-        self.requests, self.leases, self.keys, self.digests = requests, leases, keys, {}
-        self.has_intent = has_intent and leases.wanted
+    def __init__(self, Requests requests, Holder holder, list keys, bint has_intent):
+        self.requests, self.holder, self.keys, self.digests = requests, holder, keys, {}
+        self.has_intent = has_intent and holder.wanted
 
     def begin(self, int level, uint32_t timeout_ms, Sink sink):
         """Raises levels.BadLevel."""
@@ -70,7 +71,7 @@ cdef class Comparison(Course):
         if not 0 <= plan.mine < plan.readable:
             sink.compared(None, self.keys)
             return
-        self.request, self.beat = Request.__new__(Request), self.leases.beat
+        self.request, self.beat = Request.__new__(Request), self.holder.beat
         self.requests.add(self.request, self, plan, sink, level, timeout_ms)
         self.request.key, self.request.tally.need = self.keys[0], need
         self.request.tally.ask(1 << plan.mine)
@@ -81,7 +82,7 @@ cdef class Comparison(Course):
         if self.spare:
             self.requests.env.call_later(timers.COMPARISON.at(roster.distance_of(plan, chosen)),
                                          self.ask_spare)
-        DigestReader(self.requests.env, self.leases.replica, self.keys, self.take_own).read()
+        DigestReader(self.requests.env, self.holder.replica, self.keys, self.take_own).read()
 
     def ask_spare(self):
         if self.request is not None and self.spare:
@@ -99,7 +100,7 @@ cdef class Comparison(Course):
         header.request, header.sent_hlc, header.since = request.id, env.clock.last, plan.since
         header.flags = INTENT if self.has_intent else 0
         if self.has_intent and not has_local_log(plan, request.level):
-            header.timeout_ms = self.leases.held[plan.partition].length_ms
+            header.timeout_ms = self.holder.held[plan.partition].length_ms
         frame = make_frame(READ, &header, request.key, len(request.key), body, len(body))
         for i in range(plan.count):
             if positions >> i & 1 and env.send(plan.members[i], frame):
@@ -146,14 +147,14 @@ cdef class Comparison(Course):
         cdef uint32_t agreeing
         cdef Py_ssize_t at
         cdef int position
-        for key in self.keys if self.leases.wanted else ():
-            self.leases.marks.prefetch(key, len(key))
+        for key in self.keys if self.holder.wanted else ():
+            self.holder.marks.prefetch(key, len(key))
         for at, key in enumerate(self.keys):
             agreeing = 0
             for position, digests in answers:
                 agreeing |= <uint32_t>(UNTOLD != digest_at(digests, at) == digest_at(own, at)) << position
             if agreeing and self.request.tally.need.met(agreeing):
-                self.leases.mark(plan, key, agreeing, self.beat)
+                self.holder.mark(plan, key, agreeing, self.beat)
                 equal.append(key)
             else:
                 others.append(key)
@@ -171,35 +172,37 @@ cdef class ComparisonAnswer:
     """A replica's answer to the question of a member. `question` is its header, as a dict. Raises
     BadFrame."""
 
-    cdef Leases leases
+    cdef Grantor grantor
+    cdef Replica replica
     cdef int member
     cdef object link
     cdef Header question
     cdef list keys
 
-    def __init__(self, Leases leases, int member, link, Header question, bytes body):
-        self.leases, self.member, self.link, self.question = leases, member, link, question
+    def __init__(self, Grantor grantor, Replica replica, int member, link, Header question, bytes body):
+        self.grantor, self.replica = grantor, replica
+        self.member, self.link, self.question = member, link, question
         self.keys = keys_in(body)
 
     def begin(self):
         """The intents come first, so that a plain write is either in a digest or meets one."""
         cdef uint32_t length_ms
         if self.question.flags & INTENT:
-            length_ms = self.leases.granted_ms(self.question.timeout_ms)
+            length_ms = self.grantor.granted_ms(self.question.timeout_ms)
             for key in self.keys:
-                self.leases.intents.note(key, self.member, length_ms)
-        DigestReader(self.leases.env, self.leases.replica, self.keys, self.send).read()
+                self.grantor.intents.note(key, self.member, length_ms)
+        DigestReader(self.grantor.env, self.replica, self.keys, self.send).read()
 
     def send(self, bytes digests):
         """Digests that have waited for the disk say nothing if the partition has moved meanwhile."""
         cdef Header header
-        if self.question.since and self.question.since != self.leases.roster.plan_of(
+        if self.question.since and self.question.since != self.grantor.roster.plan_of(
                 <bytes>self.keys[0]).since:
             digests = b""
         zero(&header)
         header.request, header.since, header.status = self.question.request, self.question.since, SAME
-        header.sent_hlc = self.leases.env.clock.last
-        self.leases.env.answer(self.link, make_frame(VERSION, &header, b"", 0, digests, len(digests)))
+        header.sent_hlc = self.grantor.env.clock.last
+        self.grantor.env.answer(self.link, make_frame(VERSION, &header, b"", 0, digests, len(digests)))
 
 
 cdef class DigestReader:

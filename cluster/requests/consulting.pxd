@@ -1,7 +1,7 @@
 from cluster.bus.roster cimport Roster
 from cluster.bus.wire cimport Frame
 from cluster.environment cimport Environment
-from cluster.leases.leases cimport Leases
+from cluster.leases.holder cimport Holder
 from cluster.quorum.plan cimport Plan
 from cluster.requests.pending cimport Requests
 from cluster.requests.reads cimport Reads
@@ -22,7 +22,7 @@ cdef class Consulting(Course):
     cdef Requests requests
     cdef Roster roster
     cdef Environment env
-    cdef Leases leases
+    cdef Holder holder
     cdef Reads reads
     cdef dict leaving                         # member -> Questions
     cdef dict resting                         # partition -> until when it is read in the usual way

@@ -50,7 +50,7 @@ cdef class Questions(Sink):
 
 cdef class Consulting(Course):
     def __init__(self, Reads reads):
-        self.reads, self.requests, self.leases = reads, reads.requests, reads.leases
+        self.reads, self.requests, self.holder = reads, reads.requests, reads.holder
         self.roster, self.env = self.requests.roster, self.requests.env
         self.leaving, self.resting = {}, {}
 
@@ -73,7 +73,7 @@ cdef class Consulting(Course):
         if questions is None:
             questions = self.leaving[member] = Questions.__new__(Questions)
             questions.member, questions.level, questions.flags = member, level, flags
-            questions.timeout_ms, questions.beat = timeout_ms, self.leases.beat
+            questions.timeout_ms, questions.beat = timeout_ms, self.holder.beat
             questions.keys, questions.sinks = [], []
         questions.keys.append(key)
         questions.sinks.append(sink)
@@ -84,7 +84,7 @@ cdef class Consulting(Course):
     cdef int whom(self, Plan plan, int level) except -2:
         """The member that is worth asking about a partition, or -1."""
         cdef int member
-        if not self.leases.wanted or not plan.may_lease or not plan.need(level, False).leased:
+        if not self.holder.wanted or not plan.may_lease or not plan.need(level, False).leased:
             return -1
         if self.resting and plan.partition in self.resting:
             if self.env.monotonic_ms < self.resting[plan.partition]:
@@ -150,14 +150,14 @@ cdef class Consulting(Course):
         cdef Plan plan = self.roster.plan_of(PyBytes_AS_STRING(key))
         cdef Row row
         cdef uint64_t[4] theirs
-        if not self.leases.shares_with(plan, questions.member) or (
+        if not self.holder.shares_with(plan, questions.member) or (
                 self.env.store.read(PyBytes_AS_STRING(key), <uint32_t>PyBytes_GET_SIZE(key), &row) != FOUND):
             return 0
         memcpy(theirs, version, VERSION_BYTES)
         if row.actor & 1 or row.hlc != theirs[0] or row.actor != theirs[1] or (
                 row.annotation != theirs[2] or row.expiry.word != theirs[3]):
             return 0
-        return self.leases.mark(plan, key, 1 << plan.mine | 1 << plan.position(questions.member),
+        return self.holder.mark(plan, key, 1 << plan.mine | 1 << plan.position(questions.member),
                                 questions.beat)
 
     # -- nobody answers -----------------------------------------------------------------------

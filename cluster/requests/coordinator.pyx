@@ -2,7 +2,7 @@
 
     its own requests    blind.pyx ─▶ writes.pyx, sweeps.pyx     reads.pyx     remote.pyx: run elsewhere
                         pending.pyx: when each of them goes on, roster.pyx: who can be asked
-                        leases.pyx: when this node answers reads alone
+                        leases/: when this node answers reads alone
                         consulting.pyx: reads that another node answers alone
     those of others     answers.pyx: as a replica               blind.pyx, remote.pyx: as their coordinator
 
@@ -21,7 +21,7 @@ from cluster.bus.wire cimport (
 )
 from cluster.bus.work cimport NO_WORK
 from cluster.leases.gaps cimport Gaps
-from cluster.leases.leases cimport UNASKED_READS_MAX
+from cluster.leases.holder cimport UNASKED_READS_MAX
 from cluster.placement.keys cimport PREFIX_BYTES, SLOTS
 from cluster.requests.asking_again cimport ask_again_when_due
 from cluster.requests.remote cimport Ticket
@@ -71,14 +71,14 @@ cdef class Coordinator:
         self.roster, self.commits = Roster(env, self.defaults), Commits(env, self.defaults)
         self.roster.centre_relay = CentreRelay(env, self.roster, self.receive_bytes)
         self.requests = Requests(env, self.roster, self.defaults, self.behind)
-        self.leases = Leases(env, self.roster, replica, Gaps(self.roster, replica, self.requests))
+        self.leases = Leases(self.roster, replica, Gaps(self.roster, replica, self.requests))
         self.affinity = Affinity(env, self.roster, replica, self.leases.gaps)
-        self.reads = WaitingReads(self.requests, replica, self.leases)
+        self.reads = WaitingReads(self.requests, replica, self.leases.holder)
         self.consulting = Consulting(self.reads)
         self.writes = Writes(self.requests, replica, self.leases, self.commits)
         self.blind = HedgedWrites(self.writes, self.reads)
         self.writes.arbiter = Overtaking(self.blind)
-        self.sweeps = Sweeps(self.requests, replica, self.leases, self.commits)
+        self.sweeps = Sweeps(self.requests, replica, self.leases.grantor, self.commits)
         self.remote = RemoteCommands(self.requests)
         self.answers = Answers(self.roster, replica, self.leases, self.sweeps.holds, self.behind,
                                self.receive_bytes)
@@ -100,7 +100,7 @@ cdef class Coordinator:
         return self.reads.read(key, level, timeout_ms, sink, flags)
 
     cpdef State alone(self, bytes key, int level, bint building):
-        """The same where this node can answer by itself (leases.pyx) and at once; else None. `building`: for
+        """The same where this node can answer by itself (holder.pyx) and at once; else None. `building`: for
         a command that writes what follows from it, without a log."""
         return self.reads.alone(key, level, building)
 
@@ -112,8 +112,8 @@ cdef class Coordinator:
     cpdef int depart(self) except -1:
         """All clients that were ready are served: what they want to know leaves. So does the request for
         leases that many of them lacked, since the next tick of a node that was idle may be far off."""
-        if self.leases.unasked_reads >= UNASKED_READS_MAX:
-            self.leases.tick()
+        if self.leases.holder.unasked_reads >= UNASKED_READS_MAX:
+            self.leases.holder.tick()
         self.consulting.depart()
         return 0
 
@@ -186,8 +186,8 @@ cdef class Coordinator:
                 keys[wanted] = Span(PyBytes_AS_STRING(request.key), <uint32_t>len(request.key))
                 if frames[i].kind == OUTCOME:              # of a pair: this node stores the write next
                     wanted += 1
-                elif self.leases.uses_marks:
-                    self.leases.marks.prefetch(keys[wanted].at, keys[wanted].size)
+                elif self.leases.holder.uses_marks:
+                    self.leases.holder.marks.prefetch(keys[wanted].at, keys[wanted].size)
         self.prefetch_keys(keys, wanted)
         return 0
 
@@ -212,12 +212,12 @@ cdef class Coordinator:
             if slot < SLOTS:
                 partition = slot >> self.roster.slot_shift
                 prefetch_line(PyList_GET_ITEM(self.roster.plans, partition))
-                prefetch_line(&self.leases.given[partition])
-                prefetch_line(&self.leases.held[partition].writes)
+                prefetch_line(&self.leases.grantor.given[partition])
+                prefetch_line(&self.leases.holder.held[partition].writes)
                 prefetch_line(&self.replica.dirty[slot])
                 prefetch_line(&self.writes.under_way[place_of(keys[i].at)])
-                if self.leases.uses_marks:
-                    self.leases.marks.prefetch(keys[i].at, keys[i].size)
+                if self.leases.holder.uses_marks:
+                    self.leases.holder.marks.prefetch(keys[i].at, keys[i].size)
         self.replica.store.prefetch(keys, count)
 
     cdef int receive(self, int member, object link, const Frame* frame) except -1:
@@ -316,8 +316,6 @@ cdef class Coordinator:
         self.roster.work.slot = NO_WORK
         self.requests.tick()
         self.leases.tick()
-        self.leases.gaps.tick()
-        self.leases.intents.tick()
         ask_again_when_due(self.writes)
         self.logs.tick()
 
@@ -340,7 +338,8 @@ cdef class Coordinator:
             "silent_members": sum([roster.is_silent(member) for member in range(len(roster.members))]),
             "usual_read_ms": f"{requests.usual_ms:.2f}", "usual_far_read_ms": f"{requests.far_usual_ms:.2f}",
             "consulted_reads": self.consulting.asked, "unanswered_reads": self.consulting.unanswered,
-            **self.leases.stats(), **roster.centre_relay.stats(),
+            **self.leases.stats(), "lease_waits": self.writes.waits.asked_again,
+            **roster.centre_relay.stats(),
             "background_rate": round(self.pace.rate), "background_credit": round(self.pace.tokens),
             "replica_writes": self.replica.writes, "replica_merges": self.replica.merges,
             "replica_superseded": self.replica.superseded,

@@ -1,12 +1,13 @@
-from cluster.leases.leases cimport Leases
+from cluster.leases.grantor cimport Grantor
 from cluster.quorum.tally cimport Tally
 from cluster.requests.write cimport Write
-from libc.stdint cimport uint32_t
+from libc.stdint cimport uint32_t, uint64_t
 
 
 cdef class LeaseWaits:
-    cdef Leases leases
+    cdef Grantor grantor
     cdef list waiting                      # requests that count when a lease is over
+    cdef uint64_t asked_again              # how often a write has waited, and asked its replicas again
     cdef int hold_own_ack(self, Write request, uint32_t silent, uint32_t unheard) except -1
     cdef int await_lease_end(self, Write request) except -1
 

@@ -1,14 +1,14 @@
 """Acknowledgements that count only when the holder of a read lease has heard of the write.
 
-A replica that has granted a lease names its holder in each acknowledgement (leases/leases.pyx). The
+A replica that has granted a lease names its holder in each acknowledgement (leases/grantor.pyx). The
 coordinator holds that acknowledgement back in `Tally.bound` until the holder has answered, too. If the holder
 stays silent, the write waits for the end of the lease, and the replica is asked again (asking_again.pyx).
 """
 
 from cluster.bus.results cimport OPEN
 from cluster.bus.roster cimport has_local_log
+from cluster.leases.grantor cimport Round
 from cluster.leases.grants cimport ANYBODY
-from cluster.leases.leases cimport Round
 from cluster.requests.write cimport is_plain
 from libc.stdint cimport UINT16_MAX, uint16_t, uint64_t
 
@@ -19,15 +19,15 @@ cdef uint32_t NEAR_LEADER_MS = timers.LEADER_HEARS.near_ms
 
 
 cdef class LeaseWaits:
-    def __init__(self, Leases leases):
-        self.leases, self.waiting = leases, []
+    def __init__(self, Grantor grantor):
+        self.grantor, self.waiting = grantor, []
 
     cdef int hold_own_ack(self, Write request, uint32_t silent, uint32_t unheard) except -1:
         """`hold_ack` for this node's replica. `silent` and `unheard` are those of a Round."""
         cdef uint32_t left_ms = 0
-        cdef int named, me = self.leases.roster.me
+        cdef int named, me = self.grantor.roster.me
         if request.plan.partition >= 0 and heeds_names(request, request.plan.mine):
-            named = self.leases.named_for(request.key, len(request.key), Round(
+            named = self.grantor.named_for(request.key, len(request.key), Round(
                 me, request.level, request.hlc if is_plain(request) else 0, silent, unheard), &left_ms)
             if named:
                 hold_ack(request, request.plan.mine, named, left_ms)
@@ -40,15 +40,15 @@ cdef class LeaseWaits:
 
         No wait ends while answers are still travelling, or the replicas would depose a distant leader."""
         cdef uint32_t silent, wait_ms = longest_hold_ms(request)
-        self.leases.roster.asked_last(request.plan, &silent)
+        self.grantor.roster.asked_last(request.plan, &silent)
         cdef uint32_t awaited = request.tally.open & ~silent
-        cdef uint32_t distance_ms = min(self.leases.roster.distance_of(request.plan, awaited),
-                                        self.leases.roster.distance_at(request.plan, request.level))
+        cdef uint32_t distance_ms = min(self.grantor.roster.distance_of(request.plan, awaited),
+                                        self.grantor.roster.distance_at(request.plan, request.level))
         if distance_ms:
             wait_ms = max(wait_ms, (timers.HEDGE if wait_ms else timers.LEADER_HEARS).at(distance_ms))
         elif wait_ms == 0 and awaited:
             wait_ms = NEAR_LEADER_MS
-        cdef uint64_t due_ms = self.leases.env.steady_ms() + wait_ms + 1
+        cdef uint64_t due_ms = self.grantor.env.steady_ms() + wait_ms + 1
         if not request.ask_again_ms:
             self.waiting.append(request)
         if wait_ms and due_ms + NEAR_LEADER_MS // 2 < request.ask_again_ms:
@@ -60,7 +60,7 @@ cdef class LeaseWaits:
         """Yield the writes whose wait is over, and forget those that no longer wait. Each is looked at only
         when it is its turn, since what the caller does with one may end the next."""
         cdef Write request
-        cdef uint64_t now_ms = self.leases.env.steady_ms()
+        cdef uint64_t now_ms = self.grantor.env.steady_ms()
         waiting, self.waiting = self.waiting, []
         for request in waiting:
             if request.result != OPEN or not request.tally.bound or not request.ask_again_ms:

@@ -202,7 +202,7 @@ cdef class Overtaking(Arbiter):
 
     cdef bint competes_across_centres(self, Write write) except -1:
         """Return whether a write needs a majority across data centres, and no log puts it in order."""
-        if write.changes is not None or (write.level == levels.QUORUM and self.writes.leases.wanted):
+        if write.changes is not None or (write.level == levels.QUORUM and self.writes.leases.holder.wanted):
             return False
         return not write.tally.need.met(write.plan.near) and is_logged_level(write.plan, write.level)
 

@@ -1,6 +1,6 @@
 from cluster.bus.roster cimport Roster
 from cluster.environment cimport Environment
-from cluster.leases.leases cimport Leases
+from cluster.leases.holder cimport Holder
 from cluster.quorum.plan cimport Plan
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request, Sink
@@ -41,7 +41,7 @@ cdef class Reads(Course):
     cdef Roster roster
     cdef Environment env
     cdef Replica replica
-    cdef Leases leases
+    cdef Holder holder
     cdef Clock clock
     cdef dict held                          # number of a request -> its value, from Environment.hold
     cdef readonly uint64_t begun, repairs

@@ -81,8 +81,8 @@ cdef class Read(Request):
 
 
 cdef class Reads(Course):
-    def __init__(self, Requests requests, Replica replica, Leases leases):
-        self.leases, self.held = leases, {}
+    def __init__(self, Requests requests, Replica replica, Holder holder):
+        self.holder, self.held = holder, {}
         self.requests, self.roster, self.env = requests, requests.roster, requests.env
         self.replica, self.clock = replica, requests.env.clock
 
@@ -112,7 +112,7 @@ cdef class Reads(Course):
         if level != 1:
             need = plan.need(level, False)
             if not is_enough_alone(plan, need) and not (
-                    need.leased and self.leases.covers(plan, key, size, steady_ms)):
+                    need.leased and self.holder.covers(plan, key, size, steady_ms)):
                 return PENDING
         try:
             found = self.replica.read(key, size, row)
@@ -139,11 +139,11 @@ cdef class Reads(Course):
         except levels.BadLevel:
             return None                        # whoever asks the others is told
         if not 0 <= plan.mine < plan.readable or (
-                building and self.roster.living(plan) != plan.everywhere) or not self.leases.covers(
+                building and self.roster.living(plan) != plan.everywhere) or not self.holder.covers(
                     plan, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), self.env.steady_ms()):
             return None
-        if building and self.leases.doubted and key in self.leases.doubted:
-            self.leases.doubted.discard(key)
+        if building and self.holder.doubted and key in self.holder.doubted:
+            self.holder.doubted.discard(key)
             return None
         return known_here(self, key)
 
@@ -151,7 +151,7 @@ cdef class Reads(Course):
         cdef Need need = request.tally.need
         if self.env.broken_invariant is not None:
             return self.requests.end_halted(request)
-        request.beat = self.leases.beat
+        request.beat = self.holder.beat
         if need.leased and request.level != 1 and not request.flags & SOLE and self.is_covered(request):
             request.state, request.tally.need = UNDER_LEASE, request.plan.need(1, False)
             self.ask(request, 1 << request.plan.mine)
@@ -190,7 +190,7 @@ cdef class Reads(Course):
 
     cdef bint is_covered(self, Read request) except -1:
         """Whether this node's own replica has all that was acknowledged."""
-        return self.leases.covers(request.plan, PyBytes_AS_STRING(request.key), PyBytes_GET_SIZE(request.key),
+        return self.holder.covers(request.plan, PyBytes_AS_STRING(request.key), PyBytes_GET_SIZE(request.key),
                                   self.env.steady_ms())
 
     cdef int ask_others(self, Read request) except -1:
@@ -294,9 +294,9 @@ cdef class Reads(Course):
                 if positions & ~plan.near and request.flags & INTENT:
                     offer_value(request, &header)
                 header.since = plan.since
-                header.flags = request.flags & INTENT if self.leases.wanted else 0
+                header.flags = request.flags & INTENT if self.holder.wanted else 0
                 if header.flags & INTENT and not has_local_log(plan, request.level):
-                    header.timeout_ms = self.leases.held[plan.partition].length_ms
+                    header.timeout_ms = self.holder.held[plan.partition].length_ms
                 frame = make_frame(READ, &header, PyBytes_AS_STRING(request.key),
                                    PyBytes_GET_SIZE(request.key), b"", 0)
             if self.env.send(plan.members[i], frame):
@@ -615,7 +615,7 @@ cdef int conclude(Reads reads, Read request) except -1:
     """End a read that has met its level."""
     reads.take_back(request)
     if request.state == ASKING and has_it_here(request):
-        reads.leases.mark(request.plan, request.key, request.tally.acks & ~request.stood_in, request.beat)
+        reads.holder.mark(request.plan, request.key, request.tally.acks & ~request.stood_in, request.beat)
     return reads.requests.finish(request, SUCCESS, None)
 
 

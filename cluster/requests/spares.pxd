@@ -1,6 +1,6 @@
 from cluster.bus.roster cimport Roster
 from cluster.bus.silence cimport MEMBERS_MAX
-from cluster.leases.leases cimport Leases
+from cluster.leases.grantor cimport Grantor
 from cluster.quorum.plan cimport Plan
 from cluster.requests.write cimport Write
 from libc.stdint cimport uint32_t, uint64_t
@@ -8,7 +8,7 @@ from libc.stdint cimport uint32_t, uint64_t
 
 cdef class Spares:
     cdef Roster roster
-    cdef Leases leases
+    cdef Grantor grantor
     cdef uint64_t written_ms                   # of the last write that was counted
     cdef uint64_t credit_ms                    # rises while writes come often, and falls with time
     cdef uint64_t[MEMBERS_MAX] late_until_ms   # until then a member is urgent only if the others are late too

@@ -9,7 +9,7 @@ A wrong choice costs those milliseconds and nothing else, since the spare's answ
 frame waits while writes are rare, because none would follow it in time.
 """
 
-from cluster.leases.leases cimport SHARES_MAX, Given
+from cluster.leases.grantor cimport SHARES_MAX, Given
 from cluster.quorum.need cimport bits
 from cluster.quorum.tally cimport Tally
 from cluster.requests.lease_waits cimport awaited_by
@@ -26,8 +26,8 @@ cdef enum:
 cdef class Spares:
     """Replicas are bits of their positions in a Plan."""
 
-    def __init__(self, Leases leases):
-        self.leases, self.roster = leases, leases.roster
+    def __init__(self, Grantor grantor):
+        self.grantor, self.roster = grantor, grantor.roster
 
     cdef bint count_write(self) noexcept:
         """Count a write, or the entries of one frame, and return whether such are frequent."""
@@ -39,7 +39,7 @@ cdef class Spares:
 
     cdef uint32_t readers(self, Plan plan) noexcept:
         """Return the other replicas that this one lets read alone. Every write has to wait for them."""
-        cdef Given* given = &self.leases.given[plan.partition]
+        cdef Given* given = &self.grantor.given[plan.partition]
         cdef uint32_t readers = bit_of(plan, given.holder)
         cdef int i
         for i in range(SHARES_MAX if given.shared_ms else 0):

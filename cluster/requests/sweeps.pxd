@@ -1,6 +1,6 @@
 from cluster.bus.roster cimport Roster
 from cluster.environment cimport Environment
-from cluster.leases.leases cimport Leases
+from cluster.leases.grantor cimport Grantor
 from cluster.requests.commits cimport Commits
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request
@@ -43,7 +43,7 @@ cdef class Sweeps(Course):
     cdef Requests requests
     cdef Roster roster
     cdef Commits commits
-    cdef Leases leases
+    cdef Grantor grantor
     cdef Environment env
     cdef Replica replica
     cdef Clock clock

@@ -99,8 +99,8 @@ cdef class SweepHolds:
 
 
 cdef class Sweeps(Course):
-    def __init__(self, Requests requests, Replica replica, Leases leases, Commits commits):
-        self.leases, self.holds = leases, SweepHolds(requests.env)
+    def __init__(self, Requests requests, Replica replica, Grantor grantor, Commits commits):
+        self.grantor, self.holds = grantor, SweepHolds(requests.env)
         self.requests, self.roster, self.commits = requests, requests.roster, commits
         self.env, self.replica, self.clock = requests.env, replica, requests.env.clock
 
@@ -164,8 +164,8 @@ cdef class Sweeps(Course):
             self.replica.sweep(request.key[0], request.hlc, request.actor)
             self.holds.admit(request.key[0], request.hlc)
             if request.state == INSISTING:
-                self.leases.give_anew()
-                request.lease_left_ms = max(request.lease_left_ms, self.leases.left_ms())
+                self.grantor.give_anew()
+                request.lease_left_ms = max(request.lease_left_ms, self.grantor.left_ms())
             if self.roster.me in answers.members:
                 tally.ask(OWN)
                 answers.ask(self.roster.me)

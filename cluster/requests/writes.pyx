@@ -65,7 +65,7 @@ cdef class Writes(Course):
     """`journal` keeps what lost against something newer."""
 
     def __init__(self, Requests requests, Replica replica, Leases leases, Commits commits):
-        self.leases, self.waits, self.spares = leases, LeaseWaits(leases), Spares(leases)
+        self.leases, self.waits, self.spares = leases, LeaseWaits(leases.grantor), Spares(leases.grantor)
         self.fallbacks, self.logged = Fallbacks(requests.roster, commits), LoggedWrites(requests)
         self.requests, self.roster, self.commits = requests, requests.roster, commits
         self.env, self.replica, self.clock = requests.env, replica, requests.env.clock
@@ -165,7 +165,7 @@ cdef class Writes(Course):
             return self.requests.begin_again(request)
         request.tally.begin()
         request.begin_attempt()
-        request.beat, request.ask_again_ms = self.leases.beat, 0
+        request.beat, request.ask_again_ms = self.leases.holder.beat, 0
         if not request.is_counted and request.plan.partition >= 0:
             self.count(request, 1)
         return self.send_to_rest(request)
@@ -219,7 +219,7 @@ cdef class Writes(Course):
         """Apply a chosen entry of a commit log (commits/leader.pyx) here, and at the replicas that are not
         about to answer for it."""
         request.enter(STORING, self.env)
-        request.beat = self.leases.beat
+        request.beat = self.leases.holder.beat
         if not self.has_newest_plan(request):
             return self.requests.begin_again(request)
         return self.send_to_rest(request)
@@ -242,7 +242,7 @@ cdef class Writes(Course):
             if answer == REFUSED_HERE and must_be_stored(request) and request.exposure == UNSENT:
                 return self.requests.finish(request, FAILED, Failure(request.text, True))
             if answer == TAKEN and request.exposure != FINAL and request.changes is None:
-                request.is_at_holder = has_all(self.leases, plan, request.key, request.hlc)
+                request.is_at_holder = has_all(self.leases.holder, plan, request.key, request.hlc)
                 if request.is_at_holder and request.level == QUORUM:
                     request.expose(FINAL)
             if answer == TAKEN and request.owner != LOGGED_STAMP:
@@ -285,7 +285,7 @@ cdef class Writes(Course):
             request.tally.refuse(bit)
             request.text = str(error)
             self.commits.refused(request)
-            self.leases.drop(request.plan.partition)
+            self.leases.holder.drop(request.plan.partition)
             return REFUSED_HERE
         if request.level != QUORUM and request.plan.partition >= 0:
             note_own_write(self, request)
@@ -396,7 +396,7 @@ cdef class Writes(Course):
         elif status == BESIDE:
             tally.lose(bit)
             tally.beside |= bit
-            self.leases.doubt(request.changes)
+            self.leases.holder.doubt(request.changes)
         elif status == SUPERSEDED:
             tally.lose(bit)
             self.meet_newer(request, bit, ack.newest_hlc)
@@ -429,7 +429,7 @@ cdef class Writes(Course):
     cdef bint has_precedence(self, Write request) except -1:
         """Return whether a delegated write may be stamped past another blind write."""
         return (request.owner == DELEGATED_STAMP and not yields(request) and self.clock.believes(
-            self.replica.newest_hlc) and has_all(self.leases, request.plan, request.key, 0))
+            self.replica.newest_hlc) and has_all(self.leases.holder, request.plan, request.key, 0))
 
     cdef bint is_replaced_here(self, Write request) except -1:
         """Return whether something may have followed a write that this node took as the lease holder."""
@@ -456,7 +456,7 @@ cdef class Writes(Course):
             release_acks(request)
         if tally.enough() and not (tally.bound and is_vetoed(request)):
             if request.changes is None:
-                self.leases.mark(request.plan, request.key, tally.acks, request.beat)
+                self.leases.holder.mark(request.plan, request.key, tally.acks, request.beat)
             if tally.older and request.changes is None:
                 self.journal.note(request.key, request.hlc, request.actor, request.tombstone, request.value)
             return self.requests.finish(request, SUCCESS, None)

@@ -113,7 +113,7 @@ class Completeness:
         this node holds its read lease."""
         holdings = self.holdings
         return not partitions & (self.inquiries.refilling() | ~holdings.mine) and bool(
-            self.coordinator.leases.covers_partitions(numbers_in(partitions & holdings.shared)))
+            self.coordinator.leases.holder.covers_partitions(numbers_in(partitions & holdings.shared)))
 
     def confirm(self, partitions: int, must_serve: bool, then: Callable[[bool], None],
                 tries: int = TRIES_MAX, waited_ms: int = 0) -> None:
@@ -206,7 +206,8 @@ class Completeness:
         for partition in numbers_in(partitions & inquiry.holdings.held_by(inquiry.absent)):
             witnesses = [member for member, answer in inquiry.answers.items()
                          if not answer.refilling >> partition & 1]
-            self.coordinator.leases.backdate(partition, witnesses, inquiry.lease_beat, inquiry.settled_hlc)
+            self.coordinator.leases.holder.backdate(
+                partition, witnesses, inquiry.lease_beat, inquiry.settled_hlc)
 
     def replace(self, partitions: int, new: Proof) -> None:
         kept = [proof._replace(partitions=proof.partitions & ~partitions) for proof in self.proofs]

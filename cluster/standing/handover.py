@@ -27,7 +27,7 @@ class Handover:
 
     def use_leases(self, wants_leases: bool) -> None:
         self.wants_leases = wants_leases
-        self.coordinator.leases.wanted = wants_leases and not self.judge.cause
+        self.coordinator.leases.holder.wanted = wants_leases and not self.judge.cause
 
     def successor(self, plan: Any, level: int) -> int:
         """Return the member that runs a partition's commands because this node's disk has failed, or -1."""

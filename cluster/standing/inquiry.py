@@ -120,7 +120,7 @@ class Inquiry:
         self.env, self.roster, self.holdings = inquiries.env, inquiries.roster, holdings
         repairer = inquiries.coordinator.repairer
         self.began_ms = self.roster.running_ms()
-        self.lease_beat: int = inquiries.coordinator.leases.beat
+        self.lease_beat: int = inquiries.coordinator.leases.holder.beat
         self.settled_hlc: int = repairer.settled_hlc(self.env.clock.drift_ms_max)
         self.answers = {self.roster.me: inquiries.answer_for(self.roster.me)}
         self.asked_ms: dict[int, int] = {}

@@ -72,8 +72,8 @@ class Reviews:
         if self.writes != self.coordinator.replica.writes:
             self.writes, self.written_hlc = self.coordinator.replica.writes, self.env.clock.now_ms << 16
             self.request_routine()
-        if self.marks != self.coordinator.leases.marked:       # a proof may spare the readers that
-            self.marks = self.coordinator.leases.marked
+        if self.marks != self.coordinator.leases.holder.marked:       # a proof may spare the readers that
+            self.marks = self.coordinator.leases.holder.marked
             self.request_routine()
         if (now_ms >= self.due_ms or self.welcomes) and not self.is_inquiring and self.env.clock.agreed:
             welcomes, self.welcomes = list(self.welcomes.values()), {}

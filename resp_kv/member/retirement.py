@@ -24,11 +24,11 @@ class Retirement(PeerProtocol):
         """Let the others run the commands from now on. Those that have begun here may end."""
         self.coordinator.roster.retires(self.coordinator.roster.me)
         self.local.router.redirects.masters.retire()
-        self.coordinator.leases.give_back()
+        self.coordinator.leases.holder.give_back()
         for member in self.local.others():
             self.local.send(member, frame_of("Z"))
         self.local.heartbeats.update_soon()
 
     def receive(self, member: int, *_frame: object) -> None:
         self.coordinator.roster.retires(member)
-        self.coordinator.leases.returned(member)
+        self.coordinator.leases.grantor.returned(member)

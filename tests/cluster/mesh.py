@@ -45,7 +45,7 @@ class Node(Environment):
             Options(hint_window_ms=3_600_000, hint_bytes_max=mesh.hint_bytes_max), document=mesh.document)
         self.replica, self.coordinator = self.whole.replica, self.whole.coordinator
         self.hints = self.whole.hints
-        self.coordinator.leases.free_ms = 0
+        self.coordinator.leases.grantor.free_ms = 0
         for member in range(len(mesh.document.members)):
             self.coordinator.set_alive(member, True)
 

@@ -71,7 +71,7 @@ class Node(Environment):
                                  document=document)
         self.coordinator, self.locks, self.logs = self.whole.coordinator, self.whole.locks, self.whole.logs
         self.coordinator.remote.executor = self
-        self.coordinator.leases.free_ms = 0
+        self.coordinator.leases.grantor.free_ms = 0
         for member in range(len(document.members)):
             self.coordinator.set_alive(member, True)
 

@@ -136,7 +136,7 @@ class FaultyNodes(Replicated):
         node = self.nodes[number] = self.node_class(self, number, folder, self.document)
         node.clock.now_ms = node.rig.node.now_ms = old.clock.now_ms
         node.monotonic_ms = node.rig.node.monotonic_ms = old.monotonic_ms
-        node.coordinator.leases.free_ms = old.monotonic_ms + 408       # as after a real start
+        node.coordinator.leases.grantor.free_ms = old.monotonic_ms + 408       # as after a real start
         node.start_member()
         node.whole.moves.propose = old.whole.moves.propose
         node.whole.moves.offer = old.whole.moves.offer

@@ -103,7 +103,7 @@ class Node(Environment, membership.Events):
         if not options.ranking:
             self.whole.standings.__class__ = Unranked
         if options.sharing:
-            self.coordinator.leases.reads_a_write = self.coordinator.leases.reads_min = 0
+            self.coordinator.leases.holder.reads_a_write = self.coordinator.leases.holder.reads_min = 0
         self.whole.moves.pauses_ms = PROPOSE_MS, PROPOSE_MS
         self.repairer.questions.answer_ms = ANSWER_MS
         for part in self.repairer.parts.values():

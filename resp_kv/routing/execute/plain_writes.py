@@ -103,7 +103,7 @@ class PlainWriteLog:
         """Return whether a command may have seen a write that replicas have stored. A leader that has been
         busy with other keys since before it began has not. With `lease-reads no`, writes wait for nobody."""
         roster = self.coordinator.roster
-        return bool(self.coordinator.leases.wanted) and not any(
+        return bool(self.coordinator.leases.holder.wanted) and not any(
             roster.is_busy_elsewhere(member, request.key) and roster.owes_since(member, request.began_ms)
             for member in request.plan.replicas)
 

@@ -268,7 +268,7 @@ class ClusterShell(Events):
         return (document is not None and document.is_at_rest and not document.unsettled
                 and not self.member.blocked.pending_pops.pops and self.disk_judge.is_at_rest
                 and not self.cluster_node.repairer.has_work_due()
-                and self.environment.steady_ms() >= self.coordinator.leases.distant_ms
+                and self.environment.steady_ms() >= self.coordinator.leases.holder.distant_ms
                 and all(map(self.coordinator.roster.is_alive, self.member.others()))
                 and self.peers.are_sound())
 

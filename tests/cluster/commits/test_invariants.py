@@ -38,7 +38,7 @@ def leader_at(node):
 
 
 def has_read_lease(node):
-    return node.coordinator.leases.covers_clocks(node.whole.plans[0], node.monotonic_ms)
+    return node.coordinator.leases.holder.covers_clocks(node.whole.plans[0], node.monotonic_ms)
 
 
 def part_of(holder, name):

@@ -80,7 +80,7 @@ def test_a_head_whose_entries_fail_is_never_stored(nodes, clients):
     nodes.split([0, 1], [2])
     nodes.wait_ms(2000)                    # the read lease ends
     nodes[1].clock.agreed = False          # it votes and is read, but logs nothing
-    nodes[0].coordinator.leases.wanted = False
+    nodes[0].coordinator.leases.holder.wanted = False
     nodes.lose_frames(lambda frame: frame.kind in "Vb")
     pending = [nodes.begin(0, f"SADD {{t}}s new{number}") for number in range(clients)]
     while not all(one.is_done() for one in pending):

@@ -61,10 +61,10 @@ def test_a_write_that_is_still_on_its_way_is_waited_for(nodes):
 def test_a_coordinator_without_a_replica_leaves_a_gap(nodes):
     nodes.hold(3, 0)
     written = nodes.write(3, b"a", b"new")
-    nodes[0].coordinator.leases.wanted = False
+    nodes[0].coordinator.leases.holder.wanted = False
     nodes.pass_ms(50)
     assert written.succeeded and nodes.value(0, b"a") == b"old"
-    nodes[0].coordinator.leases.wanted = True
+    nodes[0].coordinator.leases.holder.wanted = True
     assert first_read(nodes, 0) == (b"new", False)
 
 

@@ -16,7 +16,7 @@ from tests.cluster.topology import changed
 
 
 class Given(Structure):
-    """As in leases.pxd."""
+    """As in grantor.pxd."""
 
     _fields_ = (("holder", c_int), ("number", c_uint32), ("since", c_uint32), ("until_ms", c_uint64),
                 ("unused", c_uint64 * 9), ("shared_ms", c_uint64))
@@ -29,10 +29,10 @@ def nodes(tmp_path):
 
 
 def given_by(node):
-    """Return `Leases.given[0]`, whose address stands five fields before `Leases.gaps`."""
-    leases = node.coordinator.leases
-    words = list((c_size_t * (type(leases).__basicsize__ // sizeof(c_size_t))).from_address(id(leases)))
-    given = Given.from_address(words[words.index(id(leases.gaps)) - 5])
+    """Return `Grantor.given[0]`, whose address is the field before `Grantor.limit`."""
+    grantor = node.coordinator.leases.grantor
+    words = list((c_size_t * (type(grantor).__basicsize__ // sizeof(c_size_t))).from_address(id(grantor)))
+    given = Given.from_address(words[words.index(id(grantor.limit)) - 1])
     assert (given.holder, given.since) == (0, 1) and 0 < given.shared_ms - node.monotonic_ms <= 400
     return given
 
@@ -54,7 +54,7 @@ def overlook_a_share(nodes):
 
 
 def grant_right_after_the_start(nodes):
-    nodes[2].coordinator.leases.free_ms = nodes[2].monotonic_ms + 1
+    nodes[2].coordinator.leases.grantor.free_ms = nodes[2].monotonic_ms + 1
     read_much(nodes, 0, 200)
 
 
@@ -86,7 +86,7 @@ def test_a_bug_halts_its_node(nodes, bug, broken_invariants):
 def test_a_lease_that_was_returned_goes_to_the_next_holder_at_once(nodes):
     given = given_by(nodes[2])
     for number in 1, 2:
-        nodes[number].coordinator.leases.returned(0)
+        nodes[number].coordinator.leases.grantor.returned(0)
     nodes.down(0)
     read_much(nodes, 1, 150)
     assert given.holder == 1

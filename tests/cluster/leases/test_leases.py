@@ -168,7 +168,7 @@ def test_it_is_not_waited_for_in_each_partition(tmp_path):
 
 def test_a_replica_that_has_just_started_knows_of_no_lease(nodes):
     with_holder(nodes, b"a")
-    nodes[2].coordinator.leases.free_ms = nodes[2].monotonic_ms + 300
+    nodes[2].coordinator.leases.grantor.free_ms = nodes[2].monotonic_ms + 300
     nodes.down(0, seen_by=[1, 2])
     written = nodes.write(1, b"b", b"w")
     nodes.pass_ms(290)
@@ -228,9 +228,9 @@ def test_a_sweep_that_the_holder_misses(nodes):
 
 def test_it_gives_its_leases_back_when_it_stops(nodes):
     with_holder(nodes, b"a")
-    nodes[0].coordinator.leases.give_back()
+    nodes[0].coordinator.leases.holder.give_back()
     for node in (1, 2):
-        nodes[node].coordinator.leases.returned(0)
+        nodes[node].coordinator.leases.grantor.returned(0)
     nodes.down(0, seen_by=[1, 2])
     assert nodes.write(1, b"a", b"w").succeeded
 
@@ -256,7 +256,7 @@ def test_a_version_that_nobody_was_told_of_is_in_nobodys_way(nodes):
 
 def test_no_lease_while_the_directive_says_no(nodes):
     with_holder(nodes, b"a")
-    nodes[0].coordinator.leases.wanted = False
+    nodes[0].coordinator.leases.holder.wanted = False
     nodes.read(0, b"a")
     assert asked(nodes)
 
@@ -475,7 +475,7 @@ def test_serial_comes_back_soon_after_its_holder_was_waited_for(nodes):
     with_holder(nodes, b"a")
     nodes.down(0, seen_by=[1, 2])
     for number in (1, 2):
-        nodes[number].coordinator.leases.wanted = False
+        nodes[number].coordinator.leases.holder.wanted = False
     written = nodes.write(1, b"a", b"w")
     while not written.done:
         nodes.pass_ms(10)

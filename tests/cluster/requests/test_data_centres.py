@@ -91,7 +91,7 @@ def later(nodes, ms):
 def test_the_distance_is_no_reason_to_ask_others_or_to_suspect(nodes):
     """Neither for what takes answers of the other side, nor for what does not."""
     nodes.write(3, b"k", b"v", level=5)
-    nodes[3].coordinator.leases.wanted = False
+    nodes[3].coordinator.leases.holder.wanted = False
     nodes[3].round_trips.note(0, FAR_MS)
     for _ in range(300):
         for level in LOCAL_QUORUM, QUORUM:

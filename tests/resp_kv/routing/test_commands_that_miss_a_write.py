@@ -143,7 +143,7 @@ def serial_outcome(nodes, preparation, steps, write, position):
 def reads_alone(nodes):
     """Keep node 0 busy, and return whether it holds the read lease for all keys."""
     nodes.ask(0, "INCR other", *["GET other"] * 3)
-    return nodes[0].coordinator.leases.covers_partitions((0,))
+    return nodes[0].coordinator.leases.holder.covers_partitions((0,))
 
 
 def begin_write(nodes, asked, keys, write):

@@ -210,7 +210,7 @@ def test_a_replica_without_a_majority_does_not_read_a_whole_database_under_its_r
 
 def test_a_leader_that_answers_other_questions_is_not_taken_to_have_heard(nodes):
     for node in nodes:
-        node.coordinator.leases.wanted = False
+        node.coordinator.leases.holder.wanted = False
     warm_up(nodes, "SET n 1")
     nodes[0].clock.now_ms += 450
     nodes.lose_frames(lambda frame: 0 in (frame.source, frame.target) and frame.kind in "aWF")

@@ -67,4 +67,4 @@ def test_only_an_inquiry_that_asks_every_data_centre_covers_keys(tmp_path, level
         nodes.split([0, 1, 3], [0, 2, 3])
         pass_time(nodes, 10_000, "GET other")
         assert nodes[2].coordinator.leases.stats()["leases_held"] == 1
-        assert nodes[2].coordinator.leases.covers_partitions([0]) == is_covered
+        assert nodes[2].coordinator.leases.holder.covers_partitions([0]) == is_covered

@@ -96,7 +96,7 @@ def test_a_slow_script_on_cold_keys_runs_once(nodes, monkeypatch, through, idle_
 def test_a_script_that_names_its_keys_runs_once_without_the_read_lease(nodes, monkeypatch, through, database):
     runs = []
     for node in nodes:
-        node.whole.coordinator.leases.wanted = False
+        node.whole.coordinator.leases.holder.wanted = False
     monkeypatch.setattr(load()[b"echo"], "handler", lambda client, args: runs.append(args) or b"")
     script = "redis.call('echo', '') return redis.call('incr', KEYS[1]) + redis.call('incr', KEYS[2])"
     for count in (1, 2):

@@ -60,7 +60,7 @@ def test_a_script_that_needs_too_many_rounds_harms_no_other_client(whole, monkey
     monkeypatch.setattr(execution, "RUNS_PER_KEY", 0)
     whole.lose(2)
     for node in whole:
-        node.coordinator.leases.wanted = False
+        node.coordinator.leases.holder.wanted = False
     script = encode("EVAL", "for i = 1, 50 do redis.call('hset', 'h' .. i, 'a', 1, 'b', 2) end", "0")
     [refused], other = at_once(whole, 0, [script, encode("EVAL", "return 1", "0")], monkeypatch)[0]
     assert other == [1] and str(refused).endswith("nothing was done")

@@ -24,14 +24,14 @@ pytestmark = pytest.mark.slow
 SHORT_WAIT_MS, LONG_WAIT_MS = 408, 1020
 
 
-def leases_of(machine):
-    return machine.node.coordinator.leases
+def grantor_of(machine):
+    return machine.node.coordinator.leases.grantor
 
 
 def wait_after_restart_ms(machine):
     machine.crash(False)
     machine.start()
-    return leases_of(machine).free_ms - machine.node.steady_ms()
+    return grantor_of(machine).free_ms - machine.node.steady_ms()
 
 
 def use_thinly(cluster, duration_ms):
@@ -81,7 +81,7 @@ def test_they_cover_their_partitions_again_after_a_restart_and_end_when_nothing_
 def test_near_nodes_keep_the_short_lease(dcs, round_trip_ms):
     with simulated(dcs, round_trip_ms, jitter=0.3) as cluster:
         use_thinly(cluster, 2000)
-        assert 0 < leases_of(cluster.machines[0]).left_ms() <= 400
+        assert 0 < grantor_of(cluster.machines[0]).left_ms() <= 400
         assert wait_after_restart_ms(cluster.machines[0]) == SHORT_WAIT_MS
 
 
@@ -146,7 +146,7 @@ def test_a_restarted_node_waits_out_a_long_lease(has_file, is_canary):
                 del machine.files[FILE]
             wait_after_restart_ms(machine)
             if is_canary:
-                leases_of(machine).free_ms = machine.node.steady_ms() + SHORT_WAIT_MS
+                grantor_of(machine).free_ms = machine.node.steady_ms() + SHORT_WAIT_MS
         scene.cluster.wait_ms(300)
         assert scene.is_stale_after("SET", "k", 2) == is_canary
 
@@ -165,7 +165,7 @@ def test_a_holder_relies_only_on_what_was_granted(is_canary):
 def test_a_leader_relies_only_on_what_was_granted(is_granted, is_canary):
     with staged() as scene:
         for machine in scene.others:
-            leases_of(machine).limit.allows_long = is_granted          # or it has an older document
+            grantor_of(machine).limit.allows_long = is_granted          # or it has an older document
         if is_canary:
             scene.overstate("b", "deadline_ms")
         scene.hold("INCR", "k")
@@ -202,7 +202,7 @@ def test_a_node_that_has_lost_its_disk_waits_for_the_maximum():
         machine = scene.others[0]
         machine.wipe()
         machine.start()
-        assert leases_of(machine).free_ms - machine.node.steady_ms() == LONG_WAIT_MS
+        assert grantor_of(machine).free_ms - machine.node.steady_ms() == LONG_WAIT_MS
 
 
 def test_a_busy_holder_promises_nothing_while_a_lease_runs_whose_length_has_shrunk():
@@ -212,7 +212,7 @@ def test_a_busy_holder_promises_nothing_while_a_lease_runs_whose_length_has_shru
         timers.LEASE = timers.Timer(401, 0)
         for _ in range(60):
             scene.cluster.wait_ms(50)
-            assert work.promise_after_ms >= leases_of(scene.others[0]).left_ms()
+            assert work.promise_after_ms >= grantor_of(scene.others[0]).left_ms()
         assert work.promise_after_ms == 401
 
 

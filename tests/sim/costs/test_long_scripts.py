@@ -127,7 +127,7 @@ def test_a_lease_that_covers_some_keys_may_end_during_the_first_run():
         cluster.wait_until(lambda: any(execution.runs for execution in leader.whole.locks.running))
         [execution] = leader.whole.locks.running
         assert leader.coordinator.stats()["lease_reads"] >= leased + JOBS // 2
-        leader.coordinator.leases.give_back()
+        leader.coordinator.leases.holder.give_back()
         cluster.wait_until(lambda: replies)
         assert (replies, execution.runs) == ([JOBS], 2)
 
@@ -206,11 +206,11 @@ def test_reading_may_outlast_all_time_outs(monkeypatch):
 def test_replicas_that_do_not_compare_are_read_one_by_one(monkeypatch):
     """Those of release 0.5.0 answer with the version of the first key."""
     class PlainAnswer:
-        def __init__(self, leases, member, link, question, body):
+        def __init__(self, grantor, replica, member, link, question, body):
             self.answer = link, frame_of("V", request=question["request"], since=question["since"],
                                          status=NOTHING)
             self.env = next(machine.node.coordinator.env for machine in cluster.machines
-                            if machine.node.coordinator.leases is leases)
+                            if machine.node.coordinator.leases.grantor is grantor)
 
         def begin(self):
             self.env.answer_to(*self.answer)

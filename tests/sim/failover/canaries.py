@@ -60,7 +60,7 @@ class NoReplies(Honest):
 
 class NoFence(Honest):
     def started(self, node):
-        node.coordinator.leases.fence.judge = lambda *_: COUNTS
+        node.coordinator.leases.grantor.fence.judge = lambda *_: COUNTS
 
 
 class NoSignal(Honest):

@@ -39,7 +39,7 @@ def test_no_deputy_campaigns_against_a_leader_that_answers():
         node = cluster.machines[deputy].node
         [election] = [one.election for one in node.leaders if one.log.leader == leader]
         with cluster.counting() as traffic:
-            node.deliver(node.coordinator.leases.fence.call_election, election.plan, election)
+            node.deliver(node.coordinator.leases.grantor.fence.call_election, election.plan, election)
             cluster.wait_ms(100)
         assert traffic.frame_count(kinds="v") == 0
 
@@ -64,7 +64,7 @@ def test_a_command_that_outwaits_a_campaign_begins_no_second_one():
     with simulated("abc", 300) as cluster:
         first, _, last = cluster.replicas_of("k")
         node = cluster.machines[first].node
-        node.coordinator.leases.free_ms = node.steady_ms() + 2500
+        node.coordinator.leases.grantor.free_ms = node.steady_ms() + 2500
         assert candidates_for_incr(cluster, cluster.connect(last)) == {first}
 
 

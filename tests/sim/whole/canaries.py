@@ -50,7 +50,7 @@ class Honest(canaries.Honest):
 
 class FollowerReads(Honest):
     def started(self, node):
-        node.coordinator.leases.reads_a_write = node.coordinator.leases.reads_min = 0
+        node.coordinator.leases.holder.reads_a_write = node.coordinator.leases.holder.reads_min = 0
 
     def connect(self, client, machine, levels):
         return Call(self.world, machine, ("QUORUM", "ONE") if isinstance(client, Reader) else levels)

@@ -43,7 +43,7 @@ def shell():
     shell.peers_ms = shell.environment.monotonic_ms = 0
     shell.loop, shell.member.others = VirtualLoop(), lambda: [1, 2]
     shell.cluster_node.coordinator = shell.coordinator
-    shell.environment.steady_ms.return_value = shell.coordinator.leases.distant_ms = 0
+    shell.environment.steady_ms.return_value = shell.coordinator.leases.holder.distant_ms = 0
     shell.coordinator.requests.under_way = shell.membership.document.unsettled = 0
     shell.member.blocked.pending_pops.pops, shell.cluster_node.logs.campaigns = {}, {}
     shell.cluster_node.repairer.has_work_due.return_value = False

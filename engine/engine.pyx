@@ -15,7 +15,8 @@ has found is above the greatest dot of everything it has not looked into yet.
 
 A write is refused (WriteRefused, with a sentence for the client) when the log cannot take it; reads
 go on. DiskFull is over when space is back. After a failed fsync nobody knows what the disk holds:
-the engine is poisoned until a restart has read the log again.
+the engine is poisoned until a restart has read the log again. It is also poisoned when it finds one of its
+invariants broken (steps/invariants.py).
 """
 
 from engine.bases cimport Sequences, change_in_place, make_patch
@@ -33,7 +34,8 @@ from engine.memory.nodes cimport Node
 from engine.files.checkpoint import write_checkpoint
 from engine.files.disk import Disk
 from engine.errors import (
-    DiskFull, EngineClosed, EntryTooLarge, LogNotWritten, NeedsDisk, Poisoned, WriteRefused, too_large,
+    BrokenInvariant, DiskFull, EngineClosed, EntryTooLarge, LogNotWritten, NeedsDisk, OutOfOrder, Poisoned,
+    WriteRefused, too_large,
 )
 from engine.files.folder import Folder
 from engine.options import Options
@@ -46,6 +48,7 @@ from engine.reading.snapshot import make_scan, make_snapshot
 from engine.reading.statistics import approximate_size, collect_statistics, verify_tables
 from engine.reading.table_search import TableSearch
 from engine.steps.ingestion import IncomingTable, greatest_hlc
+from engine.steps.invariants import Invariants, broken_invariant
 from engine.steps.schedule import Schedule
 from engine.workplace import Workplace
 from engine.log.sync import Sync
@@ -110,6 +113,7 @@ cdef class Engine:
         self.log_start = found.log_start
         self.written_position = self.log.end_position()
         self.sealed_sequence = found.flushed_sequence
+        self.workplace.invariants = Invariants(found.version, found.flushed_sequence)
         self.schedule = Schedule(self.workplace, found.flushed_sequence)
         self.schedule.synced_position = self.synced_position
 
@@ -201,6 +205,10 @@ cdef class Engine:
         """Writes what is pending, without fsync. DiskFull: it stays pending, and the next commit
         tries again. What lookups have lent until now may go: call it once per turn of the loop."""
         self.records.settle(0)
+        if self.frame_sequence + self.log.pending_records != self.sequence + 1 and self.refused is None:
+            raise halt(self, broken_invariant(
+                f"a frame of {self.log.pending_records} records would hold the writes "
+                f"from {self.frame_sequence} to {self.sequence}"))
         if not self.log.dirty():
             return 0
         if self.refused is not None:
@@ -376,6 +384,8 @@ cdef class Engine:
             if self.schedule.drops_unflushed(view):
                 self.try_seal()
             self.records.settle(0)
+        elif isinstance(step.error, BrokenInvariant):
+            halt(self, step.error)
         return step.error
 
     def run_steps(self, now_ms=0, drop_below_hlc=0, kind=None):
@@ -581,6 +591,9 @@ cdef class Engine:
         if self.refused is not None:
             raise self.refused.with_traceback(None)
         self.commit()
+        return self.sync_of_committed()
+
+    def sync_of_committed(self):
         logs = [log for log in (*self.unsynced, self.log) if log.file is not None]
         fresh = [log for log in logs if log.fresh]
         if self.synced_position >= self.written_position and not fresh:
@@ -636,7 +649,10 @@ cdef class Engine:
             if self.dropping(table.properties.least_key, table.properties.greatest_key + b"\0"):
                 raise WriteRefused("the range of an ingested table is being dropped")
         self.commit()
-        view, ingestion = self.schedule.ingest(self.view, tables, self.sequence, self.written_position)
+        try:
+            view, ingestion = self.schedule.ingest(self.view, tables, self.sequence, self.written_position)
+        except OutOfOrder as error:
+            raise halt(self, broken_invariant(f"ingestion: {error}")) from None
         self.show(view)
         self.records.clear()
         self.greatest_hlc = max(self.greatest_hlc, max(map(greatest_hlc, tables)))
@@ -733,6 +749,18 @@ cdef class Engine:
 
     def __exit__(self, *failure):
         self.close()
+
+
+cdef object halt(Engine engine, error):
+    """Refuse all writes and steps with this BrokenInvariant, and return it. What was committed is synced
+    now, because a poisoned engine syncs no more."""
+    engine.workplace.invariants.broken = error
+    if engine.refused is None or isinstance(engine.refused, LogNotWritten):
+        engine.refused = error
+        if (sync := engine.sync_of_committed()) is not None:
+            sync.run()
+            engine.finish_sync(sync)
+    return error
 
 
 cdef inline bint admits(Engine engine, const Entry* e, uint64_t hash, Node* node) except -1:

@@ -12,9 +12,10 @@
         +-- DiskFull       no space: taken again by itself as soon as there is some
         +-- Poisoned       a failed fsync or write: what is on disk is unknown until a restart
             +-- LogNotWritten  a failed write: or until `retry_log()` has succeeded
+            +-- BrokenInvariant  a bug: the engine has halted until a restart (steps/invariants.py)
 
 Bad use is a TypeError or a ValueError, and then nothing has happened: an argument of the wrong type or out
-of its bounds, a step that is finished twice. "Not found" is not an error, and our own bugs are assertions.
+of its bounds, a step that is finished twice. "Not found" is not an error.
 An OSError of a read is passed on as it is, with its file name, and never as DamagedFile.
 """
 
@@ -100,3 +101,12 @@ class Poisoned(WriteRefused):
 
 class LogNotWritten(Poisoned):
     """A write of the log failed. Its frame is still in memory, so `Engine.retry_log` can write it later."""
+
+
+class BrokenInvariant(Poisoned):
+    """The engine was about to store something wrong. It has not, and all committed writes are on the disk."""
+
+
+class OutOfOrder(ValueError):
+    """Keys, tables or sequence numbers were refused for their order. Where the engine itself has supplied
+    them, this becomes a BrokenInvariant."""

@@ -15,11 +15,11 @@ CHUNKS_MIN = 16                # of a memtable: one chunk more must not matter
 
 
 class Workplace:
-    """`manifest` is there once recovery has found out what counts."""
+    """`manifest` and `invariants` are there once recovery has found out what counts."""
 
     def __init__(self, path, options, disk, cache):
         self.path, self.options, self.disk, self.cache = path, options, disk, cache
-        self.manifest = None
+        self.manifest = self.invariants = None
         self.take_number = None
 
     def start_numbers(self, number, taken=frozenset()):

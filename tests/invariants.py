@@ -1,10 +1,11 @@
-"""A node survives a broken invariant (Environment.halt), and its callers may hide the exception. No test
-passes with one: conftest.py watches the nodes of this process, and e2e/server.py the logs of real ones."""
+"""A node or an engine survives a broken invariant, and its callers may hide the exception. No test passes
+with one: conftest.py watches those of this process, and e2e/server.py the logs of real ones."""
 
 from contextlib import contextmanager
 from unittest.mock import patch
 
-from cluster.errors import BrokenInvariant
+import cluster.errors
+import engine.errors
 
 LOGGED = "broken invariant: "
 
@@ -14,8 +15,13 @@ def no_broken_invariant():
     """Raise the first BrokenInvariant at the end, in place of whatever has followed from it. A test that
     expects one takes it out of the list that this yields."""
     broken = []
+
+    def note(error, _text):
+        broken.append(error)
+
     try:
-        with patch.object(BrokenInvariant, "__init__", lambda error, _: broken.append(error)):
+        with (patch.object(cluster.errors.BrokenInvariant, "__init__", note),
+              patch.object(engine.errors.BrokenInvariant, "__init__", note)):
             yield broken
     finally:
         if broken:

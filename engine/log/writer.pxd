@@ -18,6 +18,7 @@ cdef class LogWriter:
     cdef bint has_patches                  # so its header says format 2
     cdef uint64_t rebuilt_bytes            # that recovery has to copy for its patches
     cdef Buffer pending                    # the frame that the next commit writes
+    cdef uint64_t pending_records          # in that frame
     cpdef set_aside(self, uint64_t records, uint64_t text_bytes)
     cdef int ensure(self, uint64_t count) except -1
     cdef int add(self, const Entry* e, int32_t offset, uint8_t byte) except -1

@@ -120,6 +120,7 @@ cdef class LogWriter:
         else:
             reserve(&self.pending, most)
         self.pending.used += write_record(self.pending.at + self.pending.used, e, offset, byte)
+        self.pending_records += 1
         return 0
 
     cdef bint add_patch(self, const Entry* e, PatchWriter patch) except -1:
@@ -155,7 +156,7 @@ cdef class LogWriter:
         except OSError as error:
             self.take_back(error)
         self.written += self.pending.used
-        self.pending.used = 0
+        self.pending.used = self.pending_records = 0
         if self.pending.room > 1 << 20:
             discard(&self.pending)
         return 0

@@ -1,9 +1,11 @@
 """The step around a compaction: opens its tables, and puts them in force by one manifest edit."""
 
 from engine.errors import DamagedFile, EngineError
+from engine.files.file_names import table_name
 from engine.garbage.filter import GarbageFilter
 from engine.garbage.probe import Probe
 from engine.steps.compaction import Compaction
+from engine.steps.invariants import check_stored_keys
 from engine.steps.step import Step
 from engine.tables.table import Table
 
@@ -47,6 +49,14 @@ class CompactionStep(Step):
             self.merge_filtered()
         self.commit({"next": max((t.number for _, t in self.added), default=0) + 1})
         self.version = None
+
+    def check_inputs(self):
+        """The outputs go first, since after damage each new attempt would leave others behind."""
+        for _, table in self.added:
+            if table.number not in self.choice.numbers:
+                self.forget(table_name(table.number))
+        for table in self.choice.tables:
+            check_stored_keys(table, self.options)
 
     def merge_filtered(self):
         """A filter reads other tables. Damage there must not stop the compactions that writers wait for."""

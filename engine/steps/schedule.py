@@ -25,6 +25,7 @@ from engine.steps.backlog import Backlog
 from engine.steps.compaction_step import CompactionStep
 from engine.steps.flush import FlushStep
 from engine.steps.ingestion import Ingestion, IngestionStep, place
+from engine.steps.invariants import check_level, level_of
 from engine.steps.step import Step
 
 # How often the picker looks for work that only time has made.
@@ -100,12 +101,14 @@ class Schedule:
         self.sealed_ms = self.asked_ms
 
     def ingest(self, view, tables, sequence, position):
-        """Return (the View with these tables, their Ingestion)."""
+        """Return (the View with these tables, their Ingestion). Raises OutOfOrder."""
         version, choices = view.version, []
         for table in tables:
             choices.append(place(table, version, self.workplace.options, self.under_way()))
             version = version.replaced((), [(choices[-1].target, table)])
-            self.counters["ingested_bytes"] += table.file_bytes
+        for depth in {choice.target for choice in choices}:
+            check_level(depth, level_of(version.levels[depth]))
+        self.counters["ingested_bytes"] += sum(table.file_bytes for table in tables)
         self.ingestions.append(Ingestion(choices, sequence, position, self.workplace.take_number))
         return View(view.active, view.sealed, TableSearch(version), view.range_deletes), self.ingestions[-1]
 

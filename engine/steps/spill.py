@@ -8,9 +8,11 @@ replays the same versions again. The tables apply no range deletes, and count on
 from typing import Any
 
 from engine.entries.range_deletes import NONE
+from engine.errors import OutOfOrder
 from engine.files.file_names import table_name
 from engine.log.decoder import Decoder
 from engine.steps.flush import add_all
+from engine.steps.invariants import broken_invariant
 from engine.tables.table import Table
 from engine.tables.writer import TableWriter
 
@@ -38,6 +40,8 @@ class Spill:
         number = place.take_number()
         try:
             self.tables.append(self.write(memtable, number))
+        except OutOfOrder as error:
+            raise broken_invariant(f"recovery: {error}") from None
         except OSError:
             self.has_failed = True
             place.disk.unlink(f"{place.path}/{table_name(number)}")

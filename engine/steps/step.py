@@ -10,7 +10,7 @@ reserved and returns it, and the same work is offered again. Wait a little befor
 disk does not get better by being asked.
 """
 
-from engine.errors import EngineError
+from engine.errors import EngineError, OutOfOrder
 from engine.files.file_names import number_of, table_name
 from engine.files.ownership import has_own_header
 
@@ -20,14 +20,17 @@ class Step:
 
     added      pairs (level, Table) of the new version         removed   tables that leave it
     retired    RangeDeleteRecords that hide nothing any more
+    range_deletes   those that it applies to its tables
     """
 
     kind = ""
+    range_deletes = ()
 
     def __init__(self, workplace, retired=()):
         self.disk = workplace.disk
         self.directory = workplace.path
         self.manifest = workplace.manifest
+        self.invariants = workplace.invariants
         self.added = []
         self.removed = ()
         self.retired = tuple(retired)
@@ -40,10 +43,21 @@ class Step:
             raise ValueError("a step is not run twice")
         self.begun = True
         try:
-            self.work()
+            self.work_or_halt()
         except (OSError, EngineError, MemoryError) as error:
             self.error = error.with_traceback(None)        # its frames would keep the tables open
         self.ran = True
+
+    def work_or_halt(self):
+        self.invariants.check_running()
+        try:
+            self.work()
+        except OutOfOrder as error:
+            self.check_inputs()
+            self.invariants.halt(f"{self.kind}: {error}")
+
+    def check_inputs(self):
+        """The result was out of order. Raises DamagedFile if a file that was read explains that."""
 
     def work(self):
         """Writes tables, then the manifest edit that puts them in force."""
@@ -59,7 +73,7 @@ class Step:
         edit["tables"] = [[level, t.number, t.properties.file_bytes] for level, t in self.added]
         edit["gone"] = [table.number for table in self.removed]
         edit["retired"] = [item.as_edit() for item in self.retired]
-        self.manifest.append({name: value for name, value in edit.items() if value})
+        self.invariants.commit(self, {name: value for name, value in edit.items() if value})
 
     def cleanup(self):
         """Unlinks what is superseded. A failure here leaves rubbish, which the next open sweeps up."""

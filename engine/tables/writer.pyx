@@ -34,6 +34,7 @@ from engine.tables.segment_meta cimport (
 from libc.stdint cimport int64_t
 from libc.string cimport memcmp, memset
 
+from engine.errors import OutOfOrder
 from engine.files.file_names import table_name
 from engine.tables.format import TableProperties, encode_footer, encode_properties
 
@@ -96,7 +97,7 @@ cdef class TableWriter:
             self._least_actor = self._greatest_actor = e.actor
         elif not self._follows(e):
             with gil:
-                raise ValueError(f"key {e.key[:e.key_bytes]!r} does not follow the one before it")
+                raise OutOfOrder(f"key {e.key[:e.key_bytes]!r} does not follow the one before it")
         if <uint64_t>e.key_bytes + e.value_bytes > ENTRY_BYTES_MAX:
             with gil:
                 raise ValueError(f"an entry of {e.key_bytes + e.value_bytes} bytes is too large")

@@ -24,7 +24,7 @@ from queue import SimpleQueue
 from typing import Any
 
 from cluster.standing.disk import HANG_MS, SLOW_MS, Condition, Operation, waiting_for
-from engine.errors import LogNotWritten, WriteRefused
+from engine.errors import BrokenInvariant, LogNotWritten, WriteRefused
 from engine.files.disk_gauge import READ, DiskGauge, is_disk_error
 from resp_kv.shell.periodic import until_next
 
@@ -139,7 +139,8 @@ class DiskHealth:
     def report(self) -> None:
         fault = self.fault()
         if fault and not self.logged:
-            log.error("%s: the disk has failed: %s", self.engine.path, fault)
+            cause = "" if isinstance(self.engine.poison, BrokenInvariant) else "the disk has failed: "
+            log.error("%s: %s%s", self.engine.path, cause, fault)
         elif self.logged and not fault:
             log.warning("%s: the disk works again", self.engine.path)
         self.logged = fault

@@ -15,10 +15,11 @@ from importlib import metadata
 from pathlib import Path
 
 import pytest
+import redis
 
 from benchmarks.server.revisions import check_origin, tree
 from resp_kv.cli.running import restart
-from tests.e2e.cluster import Cluster, accepted, reached_by
+from tests.e2e.cluster import Cluster, reached_by
 from tests.e2e.released.release import RELEASES, VERSIONS
 from tests.e2e.server import ROOT
 
@@ -80,7 +81,9 @@ class InstalledCluster(Cluster):
     def is_settled(self, client, state):
         """Standalone nodes refuse CLUSTER INFO."""
         running = {node.port for node in self.running()}
-        return accepted(lambda: reached_by(client) >= running and client.execute_command("KV.GET", ""))
+        with suppress(redis.RedisError):       # also of a node that still waits to raise its folder
+            return reached_by(client) >= running and client.execute_command("KV.GET", "")
+        return False
 
     def install(self, number, checkout):
         self[number].program.unlink()

@@ -7,10 +7,13 @@ tests use it for today's code, so that both are asked in the same way.
 import copy
 import subprocess
 import sys
+from contextlib import suppress
 from pathlib import Path
 
+import redis
+
 from tests.e2e import forking
-from tests.e2e.cluster import SECRET, Cluster, accepted
+from tests.e2e.cluster import SECRET, Cluster
 from tests.e2e.server import Node, eventually
 from tests.e2e.two_servers import TIMEOUT_S, Link
 
@@ -74,7 +77,9 @@ class ReleaseCluster(Cluster):
 
     def is_settled(self, client, state):
         level = "ALL" if len(self.running()) == len(self) else "QUORUM"
-        return accepted(lambda: client.execute_command("KV.GET", "", "LEVEL", level))
+        with suppress(redis.RedisError):       # also of a node that still waits to raise its folder
+            return client.execute_command("KV.GET", "", "LEVEL", level)
+        return False
 
     def wait_for_down(self, number):
         """Wait until the running nodes have declared a node down."""

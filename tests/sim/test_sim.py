@@ -42,7 +42,7 @@ SWEEPS = {"": 32, "tempest": 300, "rot": 104, "whole-rot": 207, "distant": 109, 
 
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("scenario, count", [
-    ("", 2), ("tempest", 2), *[(name, 1) for name in SCENARIOS if name not in ELSEWHERE],
+    ("", 2), ("tempest", 1), *[(name, 1) for name in SCENARIOS if name not in ELSEWHERE],
     *[long(name, SWEEPS.get(name, 3)) for name in ("", *SCENARIOS)]])
 def test_nothing_is_lost_and_nothing_is_made_up(scenario, count):
     failures = list(run_many(FIRST, count, scenario, PROCESSES if count > 3 else 1))
@@ -80,7 +80,7 @@ def test_a_clock_ten_seconds_ahead_poisons_nothing(seed):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name, seed", [
-    ("", 4), ("churn", 1), long("", 2), long("", 5),
+    long("", 4), ("churn", 1), long("", 2), long("", 5),
     *[long(name, 1) for name in ("bare", "frozen", "dawn", "return", "swept", "serial")]])
 def test_a_seed_is_a_history(name, seed):
     """The same one in every process, whatever order its hashes give to sets; another seed has another."""
@@ -94,7 +94,8 @@ def test_a_seed_is_a_history(name, seed):
 
 
 @pytest.mark.parametrize("name, seed", [
-    ("whole", 1), ("masters", 0), ("revoked", 2), ("transactions", 1), ("waiting", 1), long("bystanders", 5)])
+    ("whole", 1), ("masters", 0), ("revoked", 2), ("register", 0), ("waiting", 0),
+    long("transactions", 1), long("bystanders", 5)])
 def test_so_it_is_in_the_other_worlds(name, seed):
     assert digest_of(SCENARIOS[name](seed)) == digest_of(SCENARIOS[name](seed))
 
@@ -148,11 +149,12 @@ def test_a_node_that_stands_in_for_two_is_caught(search, scenario):
 
 
 @pytest.mark.slow
-def test_counters_of_two_coordinators():
+@pytest.mark.parametrize("runs", [1, long(2)])
+def test_counters_of_two_coordinators(runs):
     """Where two of them hear no word of each other, and the third node hears both. Without the commit log,
     as with fallbacks, the replicas' own checks and the merge keep a counter right."""
     for canary in ("", "offhand"):
-        for options in islice(filter(None, map(divided_counters(canary), range(1000))), 2):
+        for options in islice(filter(None, map(divided_counters(canary), range(1000))), runs):
             assert failure_of(options) is None
 
 

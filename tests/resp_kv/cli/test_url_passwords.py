@@ -4,10 +4,12 @@ import ftplib
 import itertools
 import socket
 import sys
+from functools import cache
 from types import SimpleNamespace
 from urllib.parse import quote
 
 import pytest
+from typer.main import get_command
 
 from resp_kv.cli.app import app
 from resp_kv.cli.backups.target import Target
@@ -15,6 +17,7 @@ from resp_kv.cli.command_line import starred
 from resp_kv.cli.connecting.by_url import options_in
 from resp_kv.cli.failure import Failure, told
 
+CACHED_COMMAND = cache(get_command)        # building it takes far longer than a run
 PIECES = ("", "Qx7", "4711", *"/#?@:[]% &=")
 PASSWORDS = sorted({"".join(pieces) for pieces in itertools.product(PIECES, repeat=4)} - {""})
 AWKWARD = ["Qx7/Zk9", "4711/Zk9", "4711#Zk9", "4711?Zk9=1", "Qx7@Zk9/Qx7", "Qx7[Zk9]", "Qx7 Zk9",
@@ -79,6 +82,7 @@ def run(monkeypatch, capsys, tmp_path):
         return said
 
     monkeypatch.setattr(socket, "getaddrinfo", refuse)
+    monkeypatch.setattr("typer.main.get_command", CACHED_COMMAND)
     monkeypatch.chdir(tmp_path)
     return run
 

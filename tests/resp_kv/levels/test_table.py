@@ -1,7 +1,8 @@
 """The whole command table at each level, with three, two and one node, against the rule (rule.py).
 
-CI runs each command at each pair of levels with three, two and one node, in one of its forms. The forms and
-the situations with as many nodes take turns. `-m long` runs all forms in every case.
+CI runs each command at each pair of levels with three, two and one node, in one of its forms. The forms, the
+kinds of database and the situations with as many nodes take turns.
+`-m long` runs all forms in every case.
 """
 
 from itertools import count, cycle, product
@@ -135,16 +136,16 @@ def check_trials(nodes, kind, trials, read, write, running, through):
 
 
 def cases():
-    for (row, pair), situation in product(enumerate(PAIRS), SITUATIONS):
-        case, name = (*pair, *situation), f"{'/'.join(pair)} at {situation[1]} of {situation[0]}"
-        yield pytest.param(*case, None, id=name, marks=() if case in QUICK else pytest.mark.long)
-        alike = [other for other in SITUATIONS if len(other[0]) == len(situation[0])]
-        if case not in QUICK and situation == alike[row % len(alike)]:
-            yield slow(*case, row + len(situation[0]), id=f"{name}, one form")
+    for (row, pair), situation, kind in product(enumerate(PAIRS), SITUATIONS, DATABASES):
+        case, name = (*pair, *situation), f"{kind}-{'/'.join(pair)} at {situation[1]} of {situation[0]}"
+        yield pytest.param(kind, *case, None, id=name, marks=() if case in QUICK else pytest.mark.long)
+        alike = list(product([one for one in SITUATIONS if len(one[0]) == len(situation[0])], DATABASES))
+        turn = row + len(situation[0])
+        if case not in QUICK and (situation, kind) == alike[turn % len(alike)]:
+            yield slow(kind, *case, turn, id=f"{name}, one form")
 
 
-@pytest.mark.parametrize(("read", "write", "running", "through", "turn"), list(cases()))
-@pytest.mark.parametrize("kind", DATABASES)
+@pytest.mark.parametrize(("kind", "read", "write", "running", "through", "turn"), list(cases()))
 def test_each_command_follows_the_rule(nodes, kind, read, write, running, through, turn):
     trials = prepared(nodes, kind, EXAMPLES, FORMS, turn)
     stop_others(nodes, running)

@@ -15,6 +15,7 @@ def without_majority(nodes, client, *commands):
     nodes.heal()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("number", range(3))
 @pytest.mark.parametrize("between", [(), ("GET a",), ("WATCH {a}other",)])
 def test_exec_does_nothing_after_a_watch_without_a_majority(nodes, number, between):

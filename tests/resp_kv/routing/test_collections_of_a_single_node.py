@@ -14,6 +14,7 @@ def move_in(rig, nodes):
     return nodes.clients[1]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("line", ["HSET k a 1", "SADD k a", "ZADD k 1 a", "RPUSH k a", "XADD k 1-1 a 1",
                                   "XGROUP CREATE k group $ MKSTREAM", "HSETEX k EX 100 FIELDS 1 a 1"])
 @pytest.mark.parametrize("removal", ["DEL {k}", "RENAME {k} {k}other", "PEXPIRE {k} 0"])

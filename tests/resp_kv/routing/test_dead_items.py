@@ -152,6 +152,7 @@ def test_items_expire_that_were_stamped_by_a_clock_that_is_ahead(nodes, count):
     assert client.run("SCARD", "s") == 0
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("count", [1, 40])
 @pytest.mark.parametrize("add, size", [("SADD", "SCARD"), ("RPUSH", "LLEN")])
 @pytest.mark.parametrize("line", ["DEL s", "PEXPIRE s 50"])

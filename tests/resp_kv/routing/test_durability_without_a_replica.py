@@ -40,6 +40,7 @@ def write_without(nodes, client, missing, command="SET a 1"):
     nodes.lose_frames()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("write", ["SET a 1", "INCR a", "HSET h f v", "MSET a 1 b 2", "MULTI|SET a 1|EXEC"])
 @pytest.mark.parametrize("lost", [0, 2])
 def test_two_of_three_replicas_count(nodes, write, lost):

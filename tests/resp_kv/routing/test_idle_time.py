@@ -39,6 +39,7 @@ def check(run, idle_times, pass_ms, restart, kind, size):
         pass_ms(2600)
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [5, 200])
 @pytest.mark.parametrize("kind", TYPES)

@@ -9,6 +9,7 @@ from tests.resp_kv.faulty import STEP_MS, FaultyNodes
 LOCAL = "KV.CONSISTENCY READ LOCAL_QUORUM WRITE LOCAL_QUORUM"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("dcs", ["aab", "abb", "aabb", "aaab", "aaabb", "aaabbb"])
 @pytest.mark.parametrize("command, reply", [("SET s 1", b"OK"), ("INCR n", 2)])
 def test_writes_wait_for_no_lease_of_the_other_data_centre(tmp_path, dcs, command, reply):

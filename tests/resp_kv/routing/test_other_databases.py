@@ -154,6 +154,7 @@ def move_with_expiring_fields(nodes, size, is_purged, at_source=(), at_target=()
     return finish(), source.run("HLEN", "k"), target.run("HLEN", "k")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_purged", [False, True])
 @pytest.mark.parametrize("size", [4, 3000])
 @pytest.mark.parametrize("at_source, at_target, added", [

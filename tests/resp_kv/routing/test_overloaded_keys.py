@@ -36,6 +36,7 @@ def is_refusal(reply):
     return isinstance(reply, ReplyError) and str(reply).endswith("nothing was done")
 
 
+@pytest.mark.sampled
 @WRITE_LEVELS
 @pytest.mark.parametrize("through", [0, 1], ids=["local", "forwarded"])
 @pytest.mark.parametrize("commands", [["INCR n"], ["INCR n"] * 2, ["MULTI", "INCR n", "EXEC"]],

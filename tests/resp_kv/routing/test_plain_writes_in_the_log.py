@@ -74,6 +74,7 @@ def test_the_next_writes_of_its_pipeline_wait_for_it(nodes, asked):
     assert parsed(written.output) == [b"OK", b"OK", b"OK", b"70"] and shown(nodes) == {b"70"}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("fault", ["kill", "freeze"])
 @pytest.mark.parametrize("asked", [1, 3])
 @pytest.mark.parametrize("commands, reply", [(["INCR n"], 51), (LOGGED_READ, [b"50"]), (["SETNX n 7"], 0)])

@@ -65,6 +65,7 @@ def test_it_may_make_up_keys_of_its_slot(nodes):  # noqa: F811
     assert nodes.clients[1].run("EXISTS", "{q}:1", "{q}:2", "{q}:3") == 3
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("number", range(3))
 @pytest.mark.parametrize("form", ["%s", "MULTI|%s|EXEC", "WATCH {q}|MULTI|%s|EXEC"])
 def test_made_up_keys_keep_the_order_of_a_pipeline(nodes, number, form):  # noqa: F811

@@ -73,6 +73,7 @@ def test_the_directive_holds_on_both_ports(nodes):
     assert plain.run("DBSIZE") == client.run("DBSIZE") == share < len(NAMES)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("absent", [[0], [0, 1], [0, 2]], ids=str)
 @pytest.mark.parametrize("with_port", [(0, 1, 2, 3), (1, 3), ()], ids=["port", "mixed", "guess"])
 def test_a_program_that_only_scans_lists_the_keys_of_nodes_that_have_returned(tmp_path, with_port, absent):

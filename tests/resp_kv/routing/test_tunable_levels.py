@@ -176,6 +176,7 @@ def test_all_is_refused_without_the_leader(start, through):
     assert everywhere(nodes, "MGET s gone n") == [[b"old", b"old", b"10"]]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("through, silent", [(0, 2), (1, 2), (1, 0)])
 @pytest.mark.parametrize("command, reply", [("SET s new", b"OK"), ("INCR n", 11), ("GET s", b"old")])
 def test_all_waits_for_a_replica_that_is_silent(start, through, silent, command, reply):

@@ -10,7 +10,7 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize(("layout", "nodes", "restarts", "has_absent"), [
-    ("ahead", 1, "all", False), ("ahead", 2, "one", False), ("ahead", 3, "all", True),
+    ("ahead", 1, "all", False), long("ahead", 2, "one", False), ("ahead", 3, "all", True),
     long("ahead", 5, "none", False), long("undone", 3, "one", True), ("undone", 3, "all", False),
     ("minority", 3, "none", True), long("minority", 5, "one", False), ("back", 3, "one", True),
     ("suspend", 1, "none", False), ("suspend", 5, "none", False), ("sleeper", 3, "none", False),

@@ -11,6 +11,7 @@ from cluster.versions.version import Version
 from tests.sim.costs.cluster import simulated
 from tests.sim.run import failure_of, options_of_seed
 from tests.sim.search import reaching
+from tests.sizes import long
 
 pytestmark = pytest.mark.slow
 
@@ -222,7 +223,7 @@ def test_replicas_that_do_not_compare_are_read_one_by_one(monkeypatch):
         assert (removed, runs) == (JOBS, 2) and reads >= 3 * JOBS // 2
 
 
-@pytest.mark.parametrize("scenario", ["whole", "transactions"])
+@pytest.mark.parametrize("scenario", ["whole", long("transactions")])
 def test_histories_stay_right_if_every_read_of_a_leader_is_a_comparison(scenario, monkeypatch):
     monkeypatch.setattr("cluster.atomic.bulk_reader.KEYS_MIN", 1)
     with reaching("a comparison ends"):

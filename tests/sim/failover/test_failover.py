@@ -8,6 +8,7 @@ from tests.sim.failover.scenario import LAYOUTS, failover
 from tests.sim.history import OK
 from tests.sim.run import world_of
 from tests.sim.transactions.leaders import Ambush
+from tests.sizes import long
 
 pytestmark = pytest.mark.slow
 
@@ -18,7 +19,7 @@ def struck(kind, duration_ms):
             "think_ms": 40}
 
 
-@pytest.mark.parametrize("layout", dict.fromkeys(LAYOUTS))
+@pytest.mark.parametrize("layout", ["three", "five", *map(long, ("clean", "busy", "moves", "sets"))])
 def test_a_history_passes(layout):
     world = world_of(failover(LAYOUTS.index(layout))).run()
     assert sum(operation.result == OK for operation in world.operations) > 20

@@ -18,6 +18,7 @@ from tests.sim.run import failure_of, world_of
 from tests.sim.transactions import canaries
 from tests.sim.transactions.leaders import Ambush, lost_entry, uninformed_successor
 from tests.sim.transactions.scenario import LAYOUTS, transactions
+from tests.sizes import long
 
 MOMENTS_MS = (800, 1700)
 
@@ -37,8 +38,7 @@ def twice(kind):
 
 
 @pytest.mark.parametrize("layout", [
-    pytest.param(layout, marks=() if layout == "three" else pytest.mark.slow)
-    for layout in dict.fromkeys(LAYOUTS)])
+    "three", "moves", "wipe", "centres", *map(long, ("five", "churn", "calm"))])
 def test_a_history_is_strictly_serializable(layout):
     world = world_of(transactions(LAYOUTS.index(layout) + len(LAYOUTS))).run()
     assert sum(operation.result == OK for operation in world.operations) > 20

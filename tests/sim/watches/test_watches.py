@@ -5,11 +5,12 @@ import pytest
 
 from tests.sim.search import shows
 from tests.sim.watches.world import watches
+from tests.sizes import long
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("seed, layout", [(0, "three"), (5, "wipe"), (2, "moves")])
+@pytest.mark.parametrize("seed, layout", [long(0, "three"), (5, "wipe"), (2, "moves")])
 def test_a_history_passes(search, seed, layout):
     search.reach(lambda seed: watches(seed, layout),
                  shows(lambda world: any(watcher.was_there for watcher in world.watchers)), seed)

@@ -20,7 +20,7 @@ PROGRAM = f"""
 import sys
 from resp_kv.cli.local import cluster as local
 from resp_kv.cli.local import node as local_node
-local_node.PROGRAM = (sys.executable, {str(STAND_IN)!r})
+local_node.PROGRAM = (sys.executable, "-S", {str(STAND_IN)!r})
 local.STOP_S = STOP_SECONDS
 from resp_kv.cli.app import main
 main()
@@ -182,20 +182,15 @@ def test_again_after_the_first_was_killed(cluster):
     assert until(run, "node 1").startswith("node 1 ended, see ")
 
 
-def test_again_with_nothing_to_start(cluster):
+def test_again_with_nothing_to_start_although_a_pid_file_is_lost(cluster):
     cluster.up()
+    pid = cluster.pid(2)
+    (cluster.folder / "node-2" / "pid").unlink()
     status, out, err = ended(cluster.run())
     assert (status, err) == (0, "")
     assert out.endswith("nothing to start: all run already; "
                         f"resp-kv local --stop --dir {cluster.folder} stops them\n")
     assert all(cluster.answers(number) for number in (1, 2, 3))
-
-
-def test_a_lost_pid_file_does_not_start_a_node_twice(cluster):
-    cluster.up()
-    pid = cluster.pid(2)
-    (cluster.folder / "node-2" / "pid").unlink()
-    assert "nothing to start" in ended(cluster.run())[1]
     assert cluster.pid(2) == pid
 
 

@@ -15,6 +15,7 @@ def split(cluster, side, is_cut):
             cluster.network.cut[one][other] = cluster.network.cut[other][one] = is_cut
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("reading", [multi("EXISTS k", "SET a 1"), [["WATCH", "k"], *multi("SET a 1")]])
 @pytest.mark.parametrize("before, write, read, wanted", [
     ("PING", "SET k v", "GET k", b"v"),

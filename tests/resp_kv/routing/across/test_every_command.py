@@ -16,6 +16,7 @@ from tests.e2e.round_trips.thresholds import FAR_MS
 from tests.resp_kv.routing.across import twins
 from tests.resp_kv.routing.across.five_nodes import abort, five_nodes, multi, stop_before, stopping
 from tests.resp_kv.routing.across.twins import KEYED, SIZES, RawClient, RowCalls, resolved
+from tests.sizes import seeds
 
 pytestmark = pytest.mark.slow
 LEVELS = {
@@ -96,7 +97,7 @@ def test_on_a_held_key(level, seed):
         assert not wrong, "\n".join(wrong)
 
 
-@pytest.mark.parametrize("seed", [0, *[pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 12)]])
+@pytest.mark.parametrize("seed", seeds(12))
 def test_a_write_of_several_keys_follows_the_decided_holder_of_one(seed):
     """It may replace a destination without looking at it."""
     rows = [row for row in KEYED if row.is_write and (row.movable_keys or row.last_key != row.first_key)]
@@ -144,7 +145,7 @@ def run_after_abort(cluster, client, commands):
     return elements_of(reply)[:-1]
 
 
-@pytest.mark.parametrize("seed", [0, *[pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 30)]])
+@pytest.mark.parametrize("seed", seeds(30))
 def test_inside_a_transaction(seed):
     rows = [row for row in KEYED if row.route not in NOT_INSIDE and not row.no_multi]
     groups = sorted({row.group for row in rows})

@@ -55,6 +55,7 @@ def depose_leader(cluster, key):
         cluster.connect(0).call("INCR", f"{{{key}}}other")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("step", [Step.HOLD, *LATER_STEPS])
 @pytest.mark.parametrize("rank", [0, 1])
 def test_one_disk_fails_between_two_steps(cluster, step, rank):

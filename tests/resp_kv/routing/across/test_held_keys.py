@@ -63,6 +63,7 @@ def send(cluster, node, *commands):
     return replies
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("comes_first", [True, False])
 @pytest.mark.parametrize(("wait", "push", "reply"), WAITS)
 def test_only_a_commit_serves_a_blocked_client(cluster, wait, push, reply, comes_first):

@@ -50,6 +50,7 @@ def assert_told_the_truth(error, seen):
         assert seen == AFTER or (seen == BEFORE and "is committed" not in str(error))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("step", [Step.HOLD, *LATER_STEPS])
 @pytest.mark.parametrize("read_level", ["QUORUM", "ALL"])
 def test_level_all_without_a_replica_leaves_no_key_held(step, read_level):

@@ -75,6 +75,7 @@ def test_the_home_leaves_with_the_node_of_the_client(step, replication):
         assert other.took_ms < 200
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("flush", ["FLUSHDB", "FLUSHALL"])
 @pytest.mark.parametrize(("step", "commands", "reply", "left"), [
     *[(step, ORDER, [-3, 3, 1, 1], [b"-3", b"3", 1, 1]) for step in (Step.CHECK, Step.DECIDE)],

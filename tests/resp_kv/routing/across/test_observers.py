@@ -9,6 +9,7 @@ from resp_kv.routing.across.parts import Step
 from tests.resp_kv.routing.across.five_nodes import abort, begin, five_nodes, multi, stop_before
 from tests.resp_kv.routing.across.twins import RawClient
 from tests.sim.costs.test_slow_log import address, at_all, causes, take_entries
+from tests.sizes import long
 
 pytestmark = pytest.mark.usefixtures("both_reads")
 
@@ -91,7 +92,7 @@ def test_a_message_outlasts_the_leader_of_the_decision(cluster, has_sent):
     assert replies[0][:2] == [11, 11] and list(map(heard, listeners)) == [[b"hello"]] * 5
 
 
-@pytest.mark.parametrize("node", range(5))
+@pytest.mark.parametrize("node", [0, 3, *map(long, (1, 2, 4))])
 def test_copies_are_invalidated_at_the_commit(cluster, node):
     reader = listener(cluster, 3, "CLIENT TRACKING ON", "MULTI", "GET a", "GET b", "GET c", "EXEC")
     broadcast = listener(cluster, 4, "CLIENT TRACKING ON BCAST")
@@ -143,7 +144,7 @@ def test_commands_and_their_lookups_count_once(cluster):
     assert [new - old for new, old in zip(counts(), before, strict=True)] == [1, 1, 2, 1]
 
 
-@pytest.mark.parametrize("node", range(5))
+@pytest.mark.parametrize("node", [0, 3, *map(long, (1, 2, 4))])
 def test_the_slow_log_names_a_held_key(cluster, node):
     stop, replies = stop_before(cluster, Step.DECIDE, cluster.connect(0), TRANSFER)
     waiting = [[["GET", "a"]], [["MGET", "a", "c"]], [["INCR", "a"]], multi("INCR a", "INCR d"),

@@ -1,6 +1,6 @@
 """What a handler does so that state which Redis keeps per server holds on all nodes when it has answered.
 
-These generators pause the command until the other nodes have answered (member/peer_calls.py). On a
+These generators pause the command until the other nodes have answered (node/other_nodes.py). On a
 single node they return at once.
 """
 
@@ -16,10 +16,9 @@ SAVING_USERS = frozenset(("acl|load", "acl|save", "config|rewrite"))
 LISTENING = frozenset(("subscribe", "psubscribe", "ssubscribe", "client|tracking"))
 
 
-def calls_of(client: Any) -> Any:
-    """Return the PeerCalls, or None if there is no other node, or the command has come from one."""
-    calls = client.node.peer_calls
-    return calls if calls is not None and calls.relay.others and not hasattr(client, "is_peer") else None
+def may_call(client: Any) -> bool:
+    """Return False if there is no other node, or the command has come from one."""
+    return bool(client.node.others.members) and not hasattr(client, "is_peer")
 
 
 def is_on_cluster_port(client: Any) -> bool:
@@ -27,40 +26,30 @@ def is_on_cluster_port(client: Any) -> bool:
     return getattr(client, "on_cluster_port", False)
 
 
-def asks_every_master(client: Any) -> bool:
-    """Return whether the client is known to send commands without keys to each master itself."""
-    router = client.node.router
-    if client.node.cluster is None or getattr(client, "pipeline", None) is None:
-        return False
-    return bool(router.scans.is_cluster_client(client))
-
-
 def propagate(client: Any) -> Generator[int, None, None]:
     """Wait until the other nodes have all code, subscriptions and settings that this node has sent them."""
-    if calls := calls_of(client):
-        client.node.relay.counts.tell_changes()
-        yield from calls.call(client, [b"PING"])
+    if may_call(client):
+        yield from client.node.others.propagate(client)
 
 
 def confirm_when_propagated(client: Any) -> None:
     """Like `propagate`, but only the reply waits: the client's next commands take effect at once."""
-    if client.may_wait and (calls := calls_of(client)):
-        calls.hold_replies(client)
+    if client.may_wait and may_call(client):
+        client.node.others.confirm_when_propagated(client)
 
 
 def for_their_clients(client: Any, args: list[bytes]) -> Generator[int, None, list[bytes]]:
     """Run a CLIENT command on the other nodes, and return the encoded replies that are no errors. A cluster
     client asks each node itself, so nothing is run for it."""
-    calls = calls_of(client)
-    if calls is None or client.node.cluster is None or client.node.router.scans.gets_share(client):
+    if not may_call(client) or client.node.others.sees_only_this_node(client):
         return []
-    replies = yield from calls.call(client, args)
+    replies = yield from client.node.others.call(client, args)
     return [reply for _, reply in sorted(replies.items()) if not reply.startswith(b"-")]
 
 
 def sets_users(node: Any, args: list[bytes]) -> bool:
     """Return whether a CONFIG SET names requirepass, or levels that are shared with the users."""
-    names, shared = set(map(bytes.lower, args[2::2])), node.shared_users
+    names, shared = set(map(bytes.lower, args[2::2])), node.others.shared_users
     return b"requirepass" in names or bool(b"user-consistency" in names and shared and shared.shares_levels)
 
 
@@ -69,20 +58,21 @@ def changes_users(node: Any, name: str, args: list[bytes]) -> bool:
 
 
 def changes_shared_users(node: Any, queued: list[tuple[Any, list[bytes]]]) -> bool:
-    return node.shared_users is not None and any(changes_users(node, row.name, args) for row, args in queued)
+    return node.others.shared_users is not None and any(
+        changes_users(node, row.name, args) for row, args in queued)
 
 
 def catch_up_users(client: Any) -> Generator[int, None, None]:
     """Where users are shared, wait for the changes that this node may have missed, before it makes one. In a
     transaction EXEC does that. A client whose login they revoke is closed, and its command never goes on."""
-    if client.node.shared_users is not None and client.may_wait:
-        yield from client.node.shared_users.quorum.catch_up(client)
+    if client.node.others.shared_users is not None and client.may_wait:
+        yield from client.node.others.shared_users.quorum.catch_up(client)
 
 
 def confirm_users(client: Any, *, saved: bool = False) -> Generator[int, None, None]:
     """Where users are shared, wait until the other nodes have the users of this one, or have also saved
     them. In a transaction EXEC does that. Raises CommandError."""
-    shared = client.node.shared_users
+    shared = client.node.others.shared_users
     if shared is None or not client.may_wait:
         return
     with kept_open(client):
@@ -98,13 +88,13 @@ def confirm_change(client: Any, args: list[bytes], shared: Any, *,
 
 
 def begins_to_listen(node: Any, queued: list[tuple[Any, list[bytes]]]) -> bool:
-    return node.relay is not None and any(row.name in LISTENING for row, _ in queued)
+    return node.others.is_cluster and any(row.name in LISTENING for row, _ in queued)
 
 
 def concerns_others(node: Any, queued: list[tuple[Any, list[bytes]]]) -> bool:
     """Return whether EXEC has to call `confirm_transaction`."""
     return changes_shared_users(node, queued) or begins_to_listen(node, queued) or (
-        node.processes is not None and any(row.name in CHANGING for row, _ in queued))
+        node.host.processes is not None and any(row.name in CHANGING for row, _ in queued))
 
 
 def confirm_transaction(client: Any, queued: list[tuple[Any, list[bytes]]],
@@ -120,7 +110,7 @@ def confirm_transaction(client: Any, queued: list[tuple[Any, list[bytes]]],
         replies = [error if at in changes else reply for at, reply in enumerate(replies)]
     if begins_to_listen(client.node, queued):
         confirm_when_propagated(client)
-    if client.node.processes is None:
+    if client.node.host.processes is None:
         return replies
     return (yield from confirm_queued(client, queued, replies))
 
@@ -136,17 +126,16 @@ def share_directives(client: Any, args: list[bytes]) -> Generator[int, None, Non
     """Pass on the shared directives of a CONFIG SET that has succeeded here."""
     pairs = zip(args[2::2], args[3::2], strict=True)
     shared = [word for pair in pairs if is_shared(pair[0]) for word in pair]
-    if shared and (calls := calls_of(client)):
-        informed = () if client.node.processes is None else client.node.processes.members()
-        members = [member for member in client.node.relay.others if member not in informed]
-        yield from calls.call(client, [*args[:2], *shared], members)
+    if shared and may_call(client):
+        informed = () if client.node.host.processes is None else client.node.host.processes.members()
+        members = [member for member in client.node.others.members if member not in informed]
+        yield from client.node.others.call(client, [*args[:2], *shared], members)
 
 
 def has_client(client: Any, client_id: int) -> Generator[int, None, bool]:
     """Return whether some node has this client, and prepare that node for invalidations to it."""
-    calls = calls_of(client)
-    member = None if calls is None else calls.member_of(client_id)
+    member = client.node.others.member_of(client_id) if may_call(client) else None
     if member is None:
         return client_id in client.node.clients
-    replies = yield from calls.call(client, [b"REDIRECT", b"%d" % client_id], [member])
+    replies = yield from client.node.others.call(client, [b"REDIRECT", b"%d" % client_id], [member])
     return not client.may_wait or replies.get(member) == b":1\r\n"

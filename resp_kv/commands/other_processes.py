@@ -20,7 +20,7 @@ CHANGING = frozenset(("acl|setuser", "acl|deluser", "acl|load", "acl|save", "con
 @contextmanager
 def changing(client: Any) -> Iterator[None]:
     """Raises CommandError, also if a change that this process had missed has revoked the client's login."""
-    group = client.node.processes
+    group = client.node.host.processes
     if group is None:
         yield
         return
@@ -33,7 +33,7 @@ def changing(client: Any) -> Iterator[None]:
 
 def confirm_processes(client: Any, args: list[bytes]) -> Generator[int, None, None]:
     """Wait until all processes have the change. In a transaction EXEC does that. Raises CommandError."""
-    group = client.node.processes
+    group = client.node.host.processes
     if group is not None and getattr(client, "may_wait", False):
         late = yield from wait_for_processes(client)
         if error := group.error_of(client, args, late):
@@ -45,13 +45,13 @@ def confirm_queued(client: Any, queued: list[tuple[Any, list[bytes]]],
     """Return the replies of a transaction, with the errors that its changes would have got by themselves."""
     late = yield from wait_for_processes(client)
     return [reply if row.name not in CHANGING or isinstance(reply, CommandError)
-            else client.node.processes.error_of(client, args, late) or reply
+            else client.node.host.processes.error_of(client, args, late) or reply
             for (row, args), reply in zip(queued, replies, strict=True)]
 
 
 def wait_for_processes(client: Any) -> Generator[int, None, list[int]]:
     with kept_open(client):
-        late: list[int] = yield from client.node.processes.wait(client)
+        late: list[int] = yield from client.node.host.processes.wait(client)
     return late
 
 

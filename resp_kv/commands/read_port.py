@@ -56,8 +56,4 @@ def info_fields(client: Any) -> list[tuple[str, object]]:
 
 def master_of(client: Any) -> tuple[str, int]:
     """Return the host and port of the first master that a Sentinel names, or port 0 if there is none."""
-    for master in client.node.sentinel_directory.masters().values():
-        if master is not None:
-            local_host = client.laddr.rpartition(":")[0].strip("[]")
-            return master.instance.host_for(local_host), master.instance.port
-    return "?", 0
+    return client.node.host.sentinel_master(client.laddr.rpartition(":")[0].strip("[]")) or ("?", 0)

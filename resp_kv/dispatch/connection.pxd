@@ -2,15 +2,14 @@ from cluster.bus.deadline cimport Waits
 from libc.stdint cimport uint64_t
 from resp_kv.commands.index cimport CommandIndex
 from resp_kv.commands.row cimport Command
+from resp_kv.dispatch.dispatcher cimport Dispatcher
 from resp_kv.dispatch.session cimport Session
 from resp_kv.node.atomicity cimport Atomicity
 from resp_kv.node.meter cimport Meter
-from resp_kv.routing.pipeline.pipeline cimport Pipeline
 from resp_kv.routing.pipeline.reply_queue cimport Reply
 from resp_kv.resp.writer cimport ReplyBuffer
 
 cdef enum:
-    GENERAL_PATH = 2       # beside DONE and MUST_WAIT: nothing is done, the command takes the general path
     LONG_PAUSE_MS = 100    # of a command that may never end: WAIT (routing/durability/)
 
 
@@ -39,13 +38,14 @@ cdef class Connection(Session):
     cdef int retries
     cdef int cold                  # replies that the disk owes
     cdef object generator
-    cdef readonly Pipeline pipeline        # on a cluster: replies that replicas still owe; else None
+    cdef Dispatcher dispatcher
+    cdef readonly object pipeline  # from the dispatcher: its commands at replicas, or None
     cdef Command generator_row
     cdef list generator_args
     cdef int pause_ms              # a long command wants to sleep so long, 0: only to give way
     cdef uint64_t generator_nsec
     cdef int receive(self, const char* text, Py_ssize_t count) except -1
-    cdef Py_ssize_t run(self, const char* text, Py_ssize_t count) except -1
+    cdef Py_ssize_t run(self, const char* text, Py_ssize_t count, bint is_new) except -1
     cdef int save(self, const char* text, Py_ssize_t count) except -1
     cdef int refuse_input(self) except -1
     cdef int run_unread(self) except -1
@@ -54,13 +54,13 @@ cdef class Connection(Session):
     cdef int give_way(self) except -1
     cdef int rouse(self) except -1
     cdef int execute(self) except -1
+    cdef object outcome_of(self, Command row, error)
     cdef int run_body(self, Command row) except -1
     cdef int fail_internally(self, Command row) except -1
     cdef bint may_follow(self, Command row) noexcept
     cdef int wait_for_replies(self) except -1
     cdef int general(self, Command row) except -1
     cdef object run_here(self, Command row, list args)
-    cdef object run_whole(self, Command row, list args)
     cdef int gate(self, Command row, list args) except -1
     cdef int wait(self, int reason) except -1
     cdef int defer(self, Command row) except -1

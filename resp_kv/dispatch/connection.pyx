@@ -2,8 +2,10 @@
 
 The driver (shell) hands over what it read with `receive` and sends what stands in `out`.
 
-    receive(bytes) -> parse -> row -> compiled body, or a ticket for replicas             -> replies
-                                   -> gate (AUTH, MULTI, PAUSE) -> handler -> encode      -> replies
+    receive(bytes) -> parse -> row ------------------------------------------> Dispatcher.start -> replies
+                                   `-> words as objects, gate (AUTH, MULTI, PAUSE) -'
+
+The lower way is the *general path*. Whether a command then runs here or at replicas is up to the Dispatcher.
 
 Commands overlap, replies do not: what the disk or other nodes have to answer leaves its place in the line
 of replies (routing/pipeline/reply_queue.pyx), and the next command may run if it cannot tell the difference:
@@ -34,26 +36,24 @@ A connection outlives its client until its input has run: see departure.pxd.
 import logging
 import types
 
+cimport cython
 from cluster.bus.waits cimport FOR_REPLICA
-from cluster.errors import DiskFull, NeedsDisk, Stalled, StoreError, WriteRefused
+from cluster.errors import DiskFull, NeedsDisk, Stalled, StoreError
 from cluster.quorum.levels import BadLevel
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from resp_kv.commands.call cimport DONE, MUST_WAIT, SHORT_REPLY_BYTES, check_written
+from resp_kv.commands.call cimport DONE, MUST_WAIT
 from resp_kv.commands.hot_keys.counter cimport command_bytes
 from resp_kv.commands.row cimport EXEC, NO_KEYS, SCRIPT
 from resp_kv.dispatch.departure cimport holds_input, is_long_gone
+from resp_kv.dispatch.dispatcher cimport call_body
 from resp_kv.dispatch.felt_time cimport (
     await_cause, begin_timed_wait, discount_attempts, end_command, end_timed_wait, first_key_of, forget_waits,
     note_cold_wait)
-from resp_kv.dispatch.key_counting cimport count_keys
 from resp_kv.dispatch.lookahead cimport prefetch_pipeline
-from resp_kv.dispatch.replicated cimport (
-    NO_TURN, NOT_YET, SMALL_COMMAND_BYTES, note_turn, start_at_replicas, take_turn)
 from resp_kv.dispatch.session cimport (
     NOT_WAITING, WAIT_DISK, WAIT_KEYS, WAIT_LARGE, WAIT_OUTPUT, WAIT_PAUSE, WAIT_REPLICAS, WAIT_ROOM,
     WAIT_SHARE, WAIT_TURN, Session,
 )
-from resp_kv.node.meter cimport NO_LEVEL
 from resp_kv.node.traffic cimport (
     ALL_PAUSED, BUSY, RUNNING, WRITES_OBSERVED, WRITES_PAUSED, Traffic, monotonic_ns,
 )
@@ -63,6 +63,8 @@ from resp_kv.resp.buffered cimport are_buffers_full, kept_bytes_max
 from resp_kv.resp.parser cimport FEW_WORDS, INCOMPLETE, Parser
 from resp_kv.resp.unread cimport Unread
 
+cdef object NEEDS_WORDS, STARTED, WAIT     # the imports fill them, so that no command has to look them up
+
 from resp_kv.commands.full_disk import has_room_for
 from resp_kv.commands.permission import check
 from resp_kv.commands.read_port import READ_ONLY, as_read_only
@@ -70,19 +72,19 @@ from resp_kv.commands.reply_limit import check_reply, is_short
 from resp_kv.commands.scripts.debugger import note_debug_mode, refuse_debugged
 from resp_kv.commands.scripts.pausing import busy_error, is_paused_as_write
 from resp_kv.errors import CommandError, ProtocolError
-from resp_kv.routing.pipeline.reply_queue import HERE, LOCAL, STARTED, WAIT
-from resp_kv.dispatch.resolving import ONLY_LISTENING, RUN_AT_ONCE, WHILE_LISTENING, call, resolve
+from resp_kv.routing.pipeline.reply_queue import NEEDS_WORDS, STARTED, WAIT
+from resp_kv.dispatch.resolving import (
+    EXPECTED_ERRORS, ONLY_LISTENING, RUN_AT_ONCE, WHILE_LISTENING, aborted, call, resolve)
 from resp_kv.dispatch.session import Barrier
 from resp_kv.resp.values import BLOCKED, NO_REPLY, QUEUED
 
 log = logging.getLogger("resp_kv.dispatch.connection")
 cdef object GeneratorType = types.GeneratorType
-cdef tuple EXPECTED_ERRORS = (BadLevel, CommandError, NeedsDisk, Stalled, StoreError)
+cdef Dispatcher SINGLE_NODE = Dispatcher()
 
 cdef enum:
     COLD_MAX = 1024                   # cold reads of one connection under way
     RETRIES_MAX = 8                   # then a command reads synchronously: a cache too small
-    DIRECT_BYTES_MAX = 20 << 20       # a longer command always writes through the overlay, which can spill
     # Of a client that has not said its password: bytes of an unfinished command, and of unread replies.
     STRANGER_QUERY_BYTES_MAX = 32 * 1024
     STRANGER_UNSENT_BYTES_MAX = 4 * 1024
@@ -123,7 +125,12 @@ cdef class Connection(Session):
         node.users.welcome(self)
         self.meter, self.atomicity = node.meter, node.atomicity
         self.slow_calls = node.slow_calls
-        self.use_pipeline(node.new_pipeline(self))
+        self.use_dispatcher(node.dispatcher or SINGLE_NODE)
+
+    def use_dispatcher(self, Dispatcher dispatcher not None):
+        """It is new, or its node has come a step closer to being part of a cluster."""
+        self.dispatcher, self.pipeline = dispatcher, dispatcher.new_pipeline(self)
+        self.node.others.renew_consistency(self)
 
     # -- bytes in -----------------------------------------------------------------------------
 
@@ -135,9 +142,7 @@ cdef class Connection(Session):
         self.traffic.reads += 1
         self.traffic.share_end_ns = self.traffic.turn_ns + self.traffic.share_ns
         if self.unread.left() == 0 and not self.waiting:
-            if self.pipeline is not None:
-                self.pipeline.written_slot = -1
-            used = self.run(text, count)
+            used = self.run(text, count, True)
         if used < count and not self.closing:
             self.save(text + used, count - used)
             if used == 0 and not self.waiting:
@@ -174,7 +179,7 @@ cdef class Connection(Session):
             count, used = min(left, self.traffic.query_bytes_max), 0
             try:
                 if self.parser.may_complete(count):
-                    used = self.run(self.unread.open(count), count)
+                    used = self.run(self.unread.open(count), count, False)
             finally:
                 self.unread.use(used)
             if count == left or self.waiting or self.closing:
@@ -182,14 +187,13 @@ cdef class Connection(Session):
             if used == 0:
                 return self.refuse_input()
 
-    cdef Py_ssize_t run(self, const char* text, Py_ssize_t count) except -1:
+    cdef Py_ssize_t run(self, const char* text, Py_ssize_t count, bint is_new) except -1:
         """Run commands from `text`; returns how many bytes are done with."""
         cdef Py_ssize_t at = 0, foreseen = 0
+        self.dispatcher.begin_run(self, is_new)
         if self.left_ms and holds_input(self, self.traffic.turn_ns // 1_000_000):
             self.wait(WAIT_DISK if self.cold else WAIT_SHARE)
             return 0
-        if self.traffic.replicated and self.pipeline is not None:
-            self.traffic.steady_ms = self.pipeline.coordinator.env.steady_ms()
         try:
             while at < count and not self.waiting and not self.closing:
                 if (self.traffic.turn_ns > self.traffic.share_end_ns or self.owes_enough(self.out)
@@ -200,7 +204,7 @@ cdef class Connection(Session):
                     break
                 self.is_followed = at + self.parser.used < count
                 if at >= foreseen and self.is_followed:
-                    foreseen = prefetch_pipeline(self.keyspace, self.pipeline, text + at, text + count) - text
+                    foreseen = prefetch_pipeline(self, text + at, text + count) - text
                 self.argv, self.argc = self.parser.argv, self.parser.argc
                 if self.argc == 0:
                     self.traffic.turn_ns = monotonic_ns()
@@ -270,58 +274,52 @@ cdef class Connection(Session):
 
     # -- one command --------------------------------------------------------------------------
 
+    @cython.nonecheck(False)           # only `row` can be None, and every command comes here
     cdef int execute(self) except -1:
         """Run the command in argv. 1: done with it. 0: waiting, it has to be run again."""
         cdef Command row = self.index.find(self.argv[0].text, self.argv[0].size)
-        cdef int outcome, turn = NO_TURN
         if self.replies.count:
             if not (self.may_follow(row) or type(self.replies.last) is Barrier):
                 return self.wait_for_replies()
             self.reply = self.replies.end()
-        if (row is None or (not self.traffic.replicated and row.body == NULL)
-                or (self.gated and not self.may_pass(row)) or self.traffic.paused != RUNNING
+        if (row is None or (self.gated and not self.may_pass(row)) or self.traffic.paused != RUNNING
                 or self.traffic.observed > (0 if row.is_write else <int>WRITES_OBSERVED)
                 or not (self.argc == row.arity or (row.arity < 0 and self.argc >= -row.arity))):
             return self.general(row)
         cdef Py_ssize_t before = self.reply.size
-        try:
-            if self.traffic.replicated:
-                if self.parser.used > SMALL_COMMAND_BYTES:
-                    turn = take_turn(self, row, self.parser.used)
-                    if turn == NOT_YET:
-                        return self.wait(WAIT_LARGE)
-                outcome = start_at_replicas(self, row)
-                if turn != NO_TURN and outcome == DONE:
-                    note_turn(self, turn, self.parser.used)
-            else:
-                if row.is_write:
-                    if self.traffic.slow_links or self.keyspace.shared.store.room() == 0:
-                        return self.wait(WAIT_ROOM)
-                    self.wrote = True
-                outcome = (call_whole(self, row, before) if row.is_write and needs_overlay(self, row)
-                           else call_body(self, row, before))
-        except Exception as error:
-            if not self.traffic.replicated:
-                self.reply.truncate(before)
-            elif not isinstance(error, EXPECTED_ERRORS):
-                raise
-            outcome = outcome_of(self, row, error)
-        if outcome == GENERAL_PATH:
+        outcome = self.dispatcher.start(self, row, None)
+        if outcome is NEEDS_WORDS:
             return self.general(row)
-        if outcome == MUST_WAIT:
+        if outcome is WAIT:
             if self.waiting:
                 return 0
             if row.deferrable and self.cold < COLD_MAX and self.retries == 0:
                 return self.defer(row)
             return self.wait(WAIT_DISK)
-        if self.traffic.key_counter is not None:
-            count_keys(self, row, None, self.parser.used, before)
+        note_started(self, row, None, before, False)
         if self.aside is not None:
             self.write_aside()
         if self.traffic.awaited and row.is_write and (not names_one_key(row) or (
                 self.db, self.argv[1].text[:self.argv[1].size]) in self.node.waiting.queues):
             self.wrote_keys(row, self.arguments())
         return self.took(row)
+
+    cdef object outcome_of(self, Command row, error):
+        """Return what `Dispatcher.start` says of a command without `args` after the exception that is being
+        handled."""
+        if isinstance(error, DiskFull):
+            return NEEDS_WORDS             # the command may be one that removes data
+        if isinstance(error, Stalled):
+            self.wait(WAIT_ROOM)
+        if isinstance(error, (NeedsDisk, Stalled)):
+            return WAIT
+        if isinstance(error, BadLevel):
+            self.fail(row, f"ERR {error}")
+        elif isinstance(error, (CommandError, StoreError)):
+            self.fail(row, error.text)
+        else:
+            self.fail_internally(row)
+        return NO_REPLY
 
     cdef int run_body(self, Command row) except -1:
         """Run a compiled command. Unless it returns DONE, nothing is left of its reply."""
@@ -339,7 +337,7 @@ cdef class Connection(Session):
         """Log the exception that is being handled, which is a bug, and end the command with an error."""
         name = "?" if row is None else row.name
         log.exception("command %s failed", name)
-        self.node.note_fault()
+        self.node.others.note_fault()
         return self.fail(row, f"ERR internal error while running '{name}', see the server's log")
 
     cdef bint may_follow(self, Command row) noexcept:
@@ -363,10 +361,7 @@ cdef class Connection(Session):
         self.last_row = row
         row.note(nsec)
         if self.meter is not None:
-            if self.traffic.replicated and self.pipeline is not None:
-                self.pipeline.measure(self.meter, row, nsec, self.error, self.reads_one_replica)
-            else:
-                self.meter.of(row, row.number).at(NO_LEVEL).note(nsec, self.error)
+            self.dispatcher.measure(self, row, nsec)
             self.error = None
         if self.retries:
             self.retries = 0
@@ -374,17 +369,10 @@ cdef class Connection(Session):
         end_command(self, row, args, nsec // 1000)
         return 1
 
-    def use_pipeline(self, Pipeline pipeline):
-        """This node has become part of a cluster."""
-        self.pipeline = pipeline
-        self.node.renew_consistency(self)
-
     cdef int general(self, Command row) except -1:
         cdef list args = self.arguments()
         cdef Py_ssize_t before = self.reply.size
         cdef str mode = self.current_reply_mode
-        cdef Py_ssize_t size = 0
-        cdef int turn = NO_TURN
         cdef bint ran = False
         cdef list logged = args            # its words for the slow log
         if self.cold:
@@ -407,33 +395,16 @@ cdef class Connection(Session):
                 if row.is_write or (self.current_transaction is not None and row.name == "exec"):
                     if not self.may_write(row):
                         return self.wait(WAIT_ROOM)
-                if self.traffic.replicated:
-                    size = self.parser.used + (self.multi_bytes if row.name == "exec" else 0)
-                    if size > SMALL_COMMAND_BYTES:
-                        turn = take_turn(self, row, size)
-                        if turn == NOT_YET:
-                            return self.wait(WAIT_LARGE)
                 self.last_row = row        # CLIENT LIST shows itself
                 ran = True
                 if row.route == EXEC and self.current_transaction is not None:
                     logged = args + first_key_of(self.current_transaction)
-                value = self.node.router.start(self, row, args) if needs_router(self, row) else LOCAL
+                value = self.dispatcher.start(self, row, args)
+                if value is WAIT:
+                    return 0
                 if value is STARTED:
-                    if self.traffic.key_counter is not None:
-                        count_keys(self, row, args, self.parser.used, before)
-                    if turn != NO_TURN:
-                        note_turn(self, turn, size)
-                    if mode == "skip":
-                        self.reply_mode = "on"
-                    if self.tracked:
-                        self.node.observers.command_ended(self, row)
+                    note_started(self, row, args, before, mode == "skip")
                     return self.took(row, logged)
-                if value is WAIT or (
-                        self.replies.count and value is not HERE and type(self.replies.last) is not Barrier):
-                    return self.wait_for_replies()
-                if value is LOCAL or value is HERE:
-                    value = (self.run_whole(row, args) if writes_here(self, row)
-                             else self.run_here(row, args))
             if value is BLOCKED:
                 self.queued = True
                 return self.wait(WAIT_KEYS)
@@ -473,30 +444,12 @@ cdef class Connection(Session):
             raise NeedsDisk
         return NO_REPLY
 
-    cdef object run_whole(self, Command row, list args):
-        """`run_here`, of which all writes are stored or none: see node/atomicity.pyx."""
-        cdef int db = self.db
-        self.atomicity.begin()
-        try:
-            return self.run_here(row, args)
-        finally:
-            try:
-                self.atomicity.commit()
-            except WriteRefused as refusal:
-                self.select(db)
-                raise WriteRefused(aborted(refusal.text)) if row.name == "exec" else refusal from None
-
     cdef int settle(self, Command row, Py_ssize_t before, str mode, list args) except -1:
         """After a general command: CLIENT REPLY's rule; counters of `row`, None if nothing ran."""
         if mode != "on" and self.current_reply_mode == mode and (
                 row is None or not row.name.endswith("subscribe")):      # (what these say are messages)
             self.reply.truncate(before)
-        if self.traffic.key_counter is not None and row is not None:
-            count_keys(self, row, args, self.parser.used, before)
-        if mode == "skip":
-            self.reply_mode = "on"
-        if self.tracked:
-            self.node.observers.command_ended(self, row)
+        note_started(self, row, args, before, mode == "skip")
         if self.aside:
             self.write_aside()
         if self.queued:
@@ -547,8 +500,7 @@ cdef class Connection(Session):
         if row.route == SCRIPT:
             refuse_debugged(self, row)
         if self.current_transaction is not None and row.name not in RUN_AT_ONCE:
-            if self.on_cluster_port and self.pipeline is not None:
-                self.node.router.check_queued(self, row, args)
+            self.dispatcher.check_queued(self, row, args)
             if self.on_read_port and row.route == SCRIPT:
                 row = as_read_only(row, args)
             self.current_transaction.queue(self, row, args)
@@ -642,7 +594,7 @@ cdef class Connection(Session):
                 read.done_with = True
             if read.done_with:
                 if self.traffic.key_counter is not None:
-                    count_keys(self, read.row, read.args, command_bytes(read.args), 0)
+                    self.dispatcher.count_keys(self, read.row, read.args, command_bytes(read.args), 0)
                 self.cold, held = self.cold - 1, held + read.answer.size
                 note_cold_wait(self, read.began_ms)
                 self.took(read.row)
@@ -770,7 +722,7 @@ cdef class Connection(Session):
                 self.stow(kept_bytes_max())
         except Exception:                  # it is not known how much of its input has run
             log.exception("serving %s failed, its connection is closed", self)
-            self.node.note_fault()
+            self.node.others.note_fault()
             self.closing = True
         finally:
             self.node.current_client = others
@@ -812,62 +764,13 @@ cdef class Connection(Session):
         self.receive(PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
 
 
-cdef inline bint needs_router(Connection client, Command row) noexcept:
-    """A command without keys, such as PUBLISH, concerns the router only if it is observed or redirected."""
-    return client.traffic.replicated and (row.route != NO_KEYS or client.traffic.observed or client.tracked
-                                          or client.on_cluster_port or client.pipeline is None)
-
-
-cdef inline int call_body(Connection c, Command row, Py_ssize_t before) except -1:
-    """`run_body` for a caller that drops the reply, from `before` on, after an exception."""
-    cdef int outcome = row.body(c)
-    if outcome != DONE:
-        c.reply.truncate(before)
-    elif c.reply.size - before > SHORT_REPLY_BYTES and not row.is_write and row.route != SCRIPT:
-        check_written(c, before)
-    return outcome
-
-
-cdef inline bint needs_overlay(Connection c, Command row) except -1:
-    """Return whether a write of a single node could be refused halfway. A compiled body that names one key
-    writes one record, or reserves room for all; so does MSET."""
-    if row.body == NULL or c.parser.used > DIRECT_BYTES_MAX:
-        return True
-    return not (names_one_key(row) or row.name == "mset" or (c.argc == 2 and row.first_key == 1))
-
-
-cdef inline bint writes_here(Connection c, Command row) except -1:
-    """The same for a command of the general path. A generator pauses, so it stores its steps one by one."""
-    if c.traffic.replicated or row.is_generator or c.atomicity.is_open():
-        return False
-    return needs_overlay(c, row) if row.is_write else row.name == "exec"
-
-
-cdef int call_whole(Connection c, Command row, Py_ssize_t before) except -1:
-    """`call_body`, of which all writes are stored or none."""
-    c.atomicity.begin()
-    try:
-        return call_body(c, row, before)
-    finally:
-        c.atomicity.commit()
-
-
-cdef str aborted(text):
-    return "EXECABORT Transaction discarded because of: " + text.removeprefix("ERR ")
-
-
-cdef int outcome_of(Connection c, Command row, error) except -1:
-    """Return how `execute` goes on after the exception that is being handled."""
-    if isinstance(error, DiskFull):
-        return GENERAL_PATH                 # the command may be one that removes data
-    if isinstance(error, Stalled):
-        c.wait(WAIT_ROOM)
-    if isinstance(error, (NeedsDisk, Stalled)):
-        return MUST_WAIT
-    if isinstance(error, BadLevel):
-        c.fail(row, f"ERR {error}")
-    elif isinstance(error, (CommandError, StoreError)):
-        c.fail(row, error.text)
-    else:
-        c.fail_internally(row)
-    return DONE
+cdef inline int note_started(Connection c, Command row, list args, Py_ssize_t before,
+                             bint was_skipped) except -1:
+    """A command has its reply from `before` on, or its place in the queue. `row` is None if nothing ran."""
+    if c.traffic.key_counter is not None and row is not None:
+        c.dispatcher.count_keys(c, row, args, c.parser.used, before)
+    if was_skipped:
+        c.reply_mode = "on"
+    if args is not None and c.tracked:
+        c.node.observers.command_ended(c, row)
+    return 0

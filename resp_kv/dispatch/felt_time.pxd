@@ -13,11 +13,10 @@ from libc.string cimport memset
 from resp_kv.commands.connections.queue cimport Transaction
 from resp_kv.commands.row cimport BLOCKING, EXEC, Command
 from resp_kv.dispatch.connection cimport Connection
+from resp_kv.dispatch.dispatcher cimport TIMED_BY_REPLY
 from resp_kv.dispatch.session cimport WAIT_DISK, WAIT_LARGE, WAIT_PAUSE, WAIT_REPLICAS, WAIT_ROOM
 from resp_kv.dispatch.unsent cimport UnsentCommands, wants
 from resp_kv.node.slow_calls cimport SlowCalls, is_slow, name_of, waited_usec
-from resp_kv.routing.pipeline.pipeline cimport JOINED_USE, PendingReply, Pipeline
-from resp_kv.routing.pipeline.slow_replies cimport keep_plain_words
 
 
 cdef inline int end_command(Connection c, Command row, list args, uint64_t run_usec) except -1:
@@ -26,8 +25,8 @@ cdef inline int end_command(Connection c, Command row, list args, uint64_t run_u
     cdef int64_t entry_id = -1
     cdef int level = 0
     if c.pipeline is not None:
-        level = take_level(c, row)
-        if c.pipeline.has_started and leave_to_reply(c, row, args, usec, level):
+        level = c.dispatcher.pass_on_timing(c, row, args, usec)
+        if level == TIMED_BY_REPLY:
             return forget_waits(c)
     if is_slow(c.traffic, usec):
         entry_id = note_slow_here(c, row, args, run_usec, level)
@@ -38,39 +37,8 @@ cdef inline int end_command(Connection c, Command row, list args, uint64_t run_u
             (entry_id >= 0 or row.route == BLOCKING) if c.traffic.replicated
             else wants(<UnsentCommands>(<SlowCalls>c.slow_calls).unsent, c, c.wrote)):
         (<UnsentCommands>(<SlowCalls>c.slow_calls).unsent).keep(
-            c, row, args, run_usec, &c.waits, level if c.traffic.replicated else 0, entry_id)
+            c, row, args, run_usec, &c.waits, level, entry_id)
     return forget_waits(c)
-
-
-cdef inline int take_level(Connection c, Command row) noexcept:
-    cdef int level = c.pipeline.named_level
-    if level:
-        c.pipeline.named_level = 0
-        return level
-    if row.is_write or row.route == EXEC:
-        return c.pipeline.write_level
-    return 1 if c.reads_one_replica else c.pipeline.read_level
-
-
-cdef inline bint leave_to_reply(Connection c, Command row, list args, uint64_t usec, int level) except -1:
-    """Let a command's PendingReply go on timing it. Return False if that has ended already."""
-    cdef Pipeline pipeline = c.pipeline
-    pipeline.has_started = False
-    if type(c.replies.last) is not PendingReply or c.replies.last.done_with:
-        return False
-    cdef PendingReply pending = <PendingReply>c.replies.last
-    if pending.level:                      # it is shared with earlier commands
-        return True
-    pending.waits, pending.start_usec, pending.level = c.waits, usec, level
-    pending.waits.noted_ms = pipeline.coordinator.env.monotonic_ms
-    if pending.use == JOINED_USE:
-        if row.route == EXEC:
-            pending.args = args
-    elif args is not None:
-        pending.args, pending.row = args, row
-    elif not keep_plain_words(pending, c.argv, c.argc):
-        pending.args = c.arguments()
-    return True
 
 
 cdef inline int64_t note_slow_here(Connection c, Command row, list args, uint64_t run_usec,
@@ -81,7 +49,7 @@ cdef inline int64_t note_slow_here(Connection c, Command row, list args, uint64_
             name_of(row), &c.waits, run_usec + waited_usec(&c.waits), c.node.monotonic_ms):
         return -1
     cdef int64_t entry_id = c.node.slowlog.next_id
-    if not (c.traffic.replicated and (row.first_key or row.movable_keys or row.route == EXEC)):
+    if not (row.first_key or row.movable_keys or row.route == EXEC):
         level = 0
     calls.note_local(c, row, c.arguments() if args is None else args, run_usec, c.waits, level)
     return entry_id if c.node.slowlog.next_id != entry_id else -1

@@ -5,11 +5,10 @@ nothing, so bytes that are no command just end the look. What they mean is for t
 """
 
 from cluster.placement.keys cimport PREFIX_BYTES, encode_key
-from cluster.storage.database cimport Database
 from cluster.storage.store cimport PREFETCH_MAX, Span
 from libc.stdint cimport uint8_t, uint32_t
 from libc.string cimport memcmp
-from resp_kv.routing.pipeline.pipeline cimport Pipeline
+from resp_kv.dispatch.connection cimport Connection
 from resp_kv.resp.parser cimport Arg
 
 cdef enum:
@@ -18,12 +17,11 @@ cdef enum:
     WORDS_MAX = 16             # of a command that is looked past
 
 
-cdef inline const char* prefetch_pipeline(Database keyspace, Pipeline line, const char* at,
-                                          const char* end) noexcept:
+cdef inline const char* prefetch_pipeline(Connection c, const char* at, const char* end) noexcept:
     """For the commands that begin at `at`. Returns where to look again: `end`, if that is not worth it."""
     cdef Arg[PREFETCH_MAX] keys
     cdef int count = 0
-    if line is not None and line.is_batching:
+    if not c.dispatcher.wants_prefetch(c):
         return end
     while count < PREFETCH_MAX:
         at = skim_command(at, end, &keys[count])
@@ -32,26 +30,23 @@ cdef inline const char* prefetch_pipeline(Database keyspace, Pipeline line, cons
             break
         count += 1
     if count > 1:
-        prefetch_keys(keyspace, line, keys, count)
+        prefetch_keys(c, keys, count)
     return at
 
 
-cdef inline void prefetch_keys(Database keyspace, Pipeline line, const Arg* keys, Py_ssize_t count) noexcept:
-    """The first PREFETCH_MAX of them. `line` is None on a node without others."""
+cdef inline void prefetch_keys(Connection c, const Arg* keys, Py_ssize_t count) noexcept:
+    """The first PREFETCH_MAX of them."""
     cdef uint8_t[PREFETCH_MAX][PREFIX_BYTES + SHORT_KEY_BYTES] stored
     cdef Span[PREFETCH_MAX] spans
-    cdef int taken = 0
+    cdef int taken = 0, database = c.keyspace.database
     cdef Py_ssize_t i
     for i in range(min(count, <Py_ssize_t>PREFETCH_MAX)):
         if keys[i].size <= SHORT_KEY_BYTES:
             spans[taken].at = <const char*>stored[taken]
             spans[taken].size = encode_key(
-                stored[taken], keyspace.database, <const uint8_t*>keys[i].text, <uint32_t>keys[i].size)
+                stored[taken], database, <const uint8_t*>keys[i].text, <uint32_t>keys[i].size)
             taken += 1
-    if line is None:
-        keyspace.shared.store.prefetch(spans, taken)
-    else:
-        line.coordinator.prefetch_keys(spans, taken)
+    c.dispatcher.prefetch(c, spans, taken)
 
 
 cdef inline const char* skim_command(const char* at, const char* end, Arg* key) noexcept:

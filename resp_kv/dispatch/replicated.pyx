@@ -1,4 +1,6 @@
-"""How a connection on a cluster starts a command straight from its parser, with no objects for its words.
+"""The Dispatcher of a cluster's node. dispatcher.pyx has the contract of each method.
+
+It starts the most common commands straight from the parser, with no objects for their words:
 
     a read under this node's lease      runs at once, on the LeasedKeyspace
     the kind ORDERED                    joins a batch for the leader (routing/pipeline/batches.pyx)
@@ -14,116 +16,261 @@ from cluster.bus.roster cimport Roster, key_of_database
 from cluster.placement.keys cimport KEY_BYTES_MAX, WHOLE, key_slot
 from cluster.quorum.plan cimport Plan
 from cluster.storage.database cimport Database
+from cluster.storage.store cimport Span
 from cluster.versions.hlc cimport Clock
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 from posix.strings cimport strncasecmp
 from resp_kv.commands.call cimport DONE, MUST_WAIT
+from resp_kv.commands.hot_keys.counter cimport KeyCounter
 from resp_kv.commands.row cimport (
-    BLIND, BLOCKING, EXEC, KEYS, ONE_KEY, PLAIN_SET, SCATTER, SCRIPT, VERSIONED, VERSIONED_SET)
+    BLIND, BLOCKING, EXEC, KEYS, NO_KEYS, ONE_KEY, PLAIN_SET, SCATTER, SCRIPT, VERSIONED,
+    VERSIONED_SET, Command)
 from resp_kv.commands.versions.version_words cimport READING, SETTING, VersionWords, parse_words
-from resp_kv.dispatch.connection cimport GENERAL_PATH, Connection
+from resp_kv.dispatch.connection cimport Connection
+from resp_kv.dispatch.dispatcher cimport TIMED_BY_REPLY, Dispatcher
 from resp_kv.dispatch.plain cimport plain_value, versioned_value
-from resp_kv.dispatch.session cimport WAIT_REPLICAS, WAIT_ROOM
+from resp_kv.dispatch.session cimport WAIT_LARGE, WAIT_REPLICAS, WAIT_ROOM
 from resp_kv.resp.numbers cimport parse_integer
 from resp_kv.resp.parser cimport Arg
 from resp_kv.routing.access cimport OVERWRITES, READS_KEY, READS_KEYS, READS_VERSIONS, UPDATES, Access
 from resp_kv.routing.execute.command_keys cimport are_together
 from resp_kv.routing.pipeline.batches cimport Words, enqueue_words
+from resp_kv.routing.pipeline.counted_replies cimport end_key_use
 from resp_kv.routing.pipeline.pipeline cimport (
-    AS_CONTEXT, AS_OK, AS_VALUE, AS_VERSIONS, BEGUN, HELD_BACK, Asked, PendingReply, Pipeline, check_slot,
-    slot_in, stored_bytes)
+    AS_CONTEXT, AS_OK, AS_VALUE, AS_VERSIONS, BEGUN, HELD_BACK, JOINED_USE, Asked, PendingReply, Pipeline,
+    check_slot, slot_in, stored_bytes)
+from resp_kv.routing.pipeline.slow_replies cimport keep_plain_words
 from resp_kv.routing.route cimport ORDERED, PLAIN_READ, Kind, kind_of
+
+cdef object HERE, LOCAL, NEEDS_WORDS, STARTED, WAIT        # the imports fill them: see dispatcher.pyx
 
 from cluster.errors import DamagedStore, NeedsDisk
 from cluster.quorum import levels
 from resp_kv.commands.reply_limit import check_reply
+from resp_kv.dispatch.resolving import EXPECTED_ERRORS
+from resp_kv.dispatch.session import Barrier
+from resp_kv.errors import CommandError
 from resp_kv.resp.sizes import is_short
+from resp_kv.routing.pipeline.reply_queue import HERE, LOCAL, NEEDS_WORDS, STARTED, WAIT
 
 cdef int SERIAL = levels.SERIAL
+
+cdef enum:
+    GENERAL_PATH = 2                   # beside DONE and MUST_WAIT: nothing is done
+    SMALL_COMMAND_BYTES = 512          # it takes no turns
+    LARGE_COMMAND_BYTES = 64 * 1024    # a longer one takes turns at every level
+
+cdef enum:                             # what `take_turn` returns
+    NO_TURN, LARGE_TURN, DISTANT_TURN, NOT_YET
 
 
 cdef struct KeyWords:                  # which words of a command are its keys
     Py_ssize_t first, end, step
 
 
-cdef int start_at_replicas(object connection, Command row) except -1:
-    """Return DONE if the command has its reply or a PendingReply, MUST_WAIT if the connection now waits, or
-    GENERAL_PATH. Raises CommandError, StoreError, BadLevel, but only if it has no PendingReply."""
-    cdef Connection c = <Connection>connection
-    cdef Py_ssize_t owed = c.replies.count
-    try:
-        return start_versioned(c, row) if row.route == VERSIONED else start(c, row, NULL)
-    except Exception as error:
-        if c.replies.count == owed:
-            raise
-        c.pipeline.fail_newest(error)
-        c.pipeline.note_row(row)
-        return DONE
+cdef class ClusterDispatcher(Dispatcher):
+    """`router` is the Router, or Unformed while connections have no pipeline yet."""
+
+    cdef readonly object router
+
+    def __init__(self, router):
+        self.router, self.pipeline_bytes = router, sizeof(Pipeline)
+
+    cdef object start(self, Connection c, Command row, list args):
+        cdef Pipeline pipeline = <Pipeline>c.pipeline
+        cdef Py_ssize_t size = c.parser.used
+        cdef int turn = NO_TURN
+        if row.route == EXEC:
+            size += c.multi_bytes
+        if size > SMALL_COMMAND_BYTES and pipeline is not None:
+            turn = take_turn(c, pipeline, row, size)
+            if turn == NOT_YET:
+                c.wait(WAIT_LARGE)
+                return WAIT
+        if args is not None:
+            outcome = start_by_router(c, self.router, row, args)
+        else:
+            outcome = NEEDS_WORDS if pipeline is None else start_from_parser(c, pipeline, row)
+        if turn != NO_TURN and outcome is STARTED:
+            note_turn(c, pipeline, turn, size)
+        return outcome
+
+    cdef int check_queued(self, Connection c, Command row, list args) except -1:
+        if c.on_cluster_port and c.pipeline is not None:
+            self.router.check_queued(c, row, args)
+        return 0
+
+    def new_pipeline(self, client):
+        return self.router.new_pipeline(client)
+
+    cdef int begin_run(self, Connection c, bint is_new_input) except -1:
+        cdef Pipeline pipeline = <Pipeline>c.pipeline
+        if pipeline is not None:
+            c.traffic.steady_ms = pipeline.coordinator.env.steady_ms()
+            if is_new_input:
+                pipeline.written_slot = -1
+        return 0
+
+    cdef bint wants_prefetch(self, Connection c) noexcept:
+        return c.pipeline is not None and not (<Pipeline>c.pipeline).is_batching
+
+    cdef void prefetch(self, Connection c, const Span* keys, int count) noexcept:
+        (<Pipeline>c.pipeline).coordinator.prefetch_keys(keys, count)
+
+    cdef int count_keys(self, Connection c, Command row, list args, Py_ssize_t request_bytes,
+                        Py_ssize_t before) except -1:
+        cdef PendingReply pending = last_pending(c)
+        if c.reply.size > before or pending is None or pending.key_use is not None:
+            return Dispatcher.count_keys(self, c, row, args, request_bytes, before)
+        pending.key_use = (<KeyCounter>c.traffic.key_counter).note_started(c, row, args, request_bytes)
+        return end_key_use(pending) if pending.done_with else 0
+
+    cdef int measure(self, Connection c, Command row, uint64_t nsec) except -1:
+        if c.pipeline is None:
+            return Dispatcher.measure(self, c, row, nsec)
+        return (<Pipeline>c.pipeline).measure(c.meter, row, nsec, c.error, c.reads_one_replica)
+
+    cdef int pass_on_timing(self, Connection c, Command row, list args, uint64_t usec) except -2:
+        cdef Pipeline pipeline = <Pipeline>c.pipeline
+        cdef int level = take_level(c, pipeline, row)
+        if pipeline.has_started and leave_to_reply(c, pipeline, row, args, usec, level):
+            return TIMED_BY_REPLY
+        return level
 
 
-cdef int take_turn(object connection, Command row, Py_ssize_t size) except -1:
+cdef object start_by_router(Connection c, router, Command row, list args):
+    """A command without keys, such as PUBLISH, concerns the router only if it is observed or redirected."""
+    outcome = LOCAL
+    if row.route != NO_KEYS or c.traffic.observed or c.tracked or c.on_cluster_port or c.pipeline is None:
+        outcome = router.start(c, row, args)
+    if outcome is STARTED:
+        return STARTED
+    if outcome is WAIT or (c.replies.count and outcome is not HERE and type(c.replies.last) is not Barrier):
+        c.wait_for_replies()
+        return WAIT
+    return c.run_here(row, args) if outcome is LOCAL or outcome is HERE else outcome
+
+
+cdef inline PendingReply last_pending(Connection c):
+    return <PendingReply>c.replies.last if type(c.replies.last) is PendingReply else None
+
+
+# -- timing ---------------------------------------------------------------------------------------
+
+cdef inline int take_level(Connection c, Pipeline pipeline, Command row) noexcept:
+    cdef int level = pipeline.named_level
+    if level:
+        pipeline.named_level = 0
+        return level
+    if row.is_write or row.route == EXEC:
+        return pipeline.write_level
+    return 1 if c.reads_one_replica else pipeline.read_level
+
+
+cdef inline bint leave_to_reply(Connection c, Pipeline pipeline, Command row, list args, uint64_t usec,
+                                int level) except -1:
+    """Let a command's PendingReply go on timing it. Return False if that has ended already."""
+    pipeline.has_started = False
+    if type(c.replies.last) is not PendingReply or c.replies.last.done_with:
+        return False
+    cdef PendingReply pending = <PendingReply>c.replies.last
+    if pending.level:                      # it is shared with earlier commands
+        return True
+    pending.waits, pending.start_usec, pending.level = c.waits, usec, level
+    pending.waits.noted_ms = pipeline.coordinator.env.monotonic_ms
+    if pending.use == JOINED_USE:
+        if row.route == EXEC:
+            pending.args = args
+    elif args is not None:
+        pending.args, pending.row = args, row
+    elif not keep_plain_words(pending, c.argv, c.argc):
+        pending.args = c.arguments()
+    return True
+
+
+# -- turns: see routing/pipeline/large_commands.py ------------------------------------------------
+
+cdef int take_turn(Connection c, Pipeline pipeline, Command row, Py_ssize_t size) except -1:
     """Return which turn a command of so many bytes has got, NO_TURN if it needs none, or NOT_YET."""
-    cdef Connection c = <Connection>connection
-    if c.pipeline is None:
-        return NO_TURN
-    if is_distant_write(c, row):
+    if is_distant_write(c, pipeline, row):
         return DISTANT_TURN if c.traffic.large_commands.distant.admits(c) else NOT_YET
     if size <= LARGE_COMMAND_BYTES:
         return NO_TURN
     return LARGE_TURN if c.traffic.large_commands.admits(c, size) else NOT_YET
 
 
-cdef int note_turn(object connection, int turn, Py_ssize_t size) except -1:
+cdef int note_turn(Connection c, Pipeline pipeline, int turn, Py_ssize_t size) except -1:
     """The command that has got a turn has started, and keeps it until its outcome."""
-    cdef Connection c = <Connection>connection
     if turn == LARGE_TURN:
-        return c.pipeline.note_large(size)
-    if type(c.replies.last) is PendingReply and not c.replies.last.done_with:
-        (<PendingReply>c.replies.last).large_bytes += size
-        c.traffic.large_commands.distant.note_started(c, c.replies.last, size)
+        return pipeline.note_large(size)
+    cdef PendingReply pending = last_pending(c)
+    if pending is not None and not pending.done_with:
+        pending.large_bytes += size
+        c.traffic.large_commands.distant.note_started(c, pending, size)
     return 0
 
 
-cdef bint is_distant_write(Connection c, Command row) except -1:
+cdef bint is_distant_write(Connection c, Pipeline pipeline, Command row) except -1:
     """Return whether a command writes at a level that the living replicas of this data centre cannot meet.
     One partition stands for its database. A blocking command never counts, since it would keep its turn."""
-    cdef Roster roster = c.pipeline.coordinator.roster
+    cdef Roster roster = pipeline.coordinator.roster
     cdef VersionWords words
-    cdef int level = c.pipeline.write_level
+    cdef int level = pipeline.write_level
     if not roster.plans:
         return False
     cdef Plan plan = roster.plan_of(key_of_database(c.keyspace.database))
     if plan.near == plan.everywhere or row.route == BLOCKING or not (
             row.is_write or (row.route == EXEC and c.would_write(row))):
         return False
-    if row.plain == VERSIONED_SET:
-        parse_words(c.argv, c.argc, SETTING, &words)
-        level = words.level or level
     try:
+        if row.plain == VERSIONED_SET:
+            parse_words(c.argv, c.argc, SETTING, &words)
+            level = words.level or level
         return level not in levels.LOCAL and not plan.need(level, True).met(plan.near & roster.living(plan))
-    except levels.BadLevel:
+    except (CommandError, levels.BadLevel):
         return False                   # the command itself reports that
 
 
-cdef int start_versioned(Connection c, Command row) except -1:
+# -- straight from the parser ---------------------------------------------------------------------
+
+cdef inline object start_from_parser(Connection c, Pipeline pipeline, Command row):
+    """The functions below return DONE if the command has its reply or a PendingReply, MUST_WAIT if the
+    connection now waits, or GENERAL_PATH."""
+    cdef Py_ssize_t owed = c.replies.count
+    cdef int outcome
+    try:
+        outcome = (start_versioned(c, pipeline, row) if row.route == VERSIONED
+                   else start_with_keys(c, pipeline, row, NULL))
+    except Exception as error:
+        if c.replies.count != owed:
+            pipeline.fail_newest(error)
+            pipeline.note_row(row)
+            return STARTED
+        if isinstance(error, EXPECTED_ERRORS):
+            return c.outcome_of(row, error)
+        raise
+    return STARTED if outcome == DONE else WAIT if outcome == MUST_WAIT else NEEDS_WORDS
+
+
+cdef int start_versioned(Connection c, Pipeline pipeline, Command row) except -1:
     """Start a KV.GET or KV.SET like a plain command of a connection that has chosen its levels."""
     cdef VersionWords words
     cdef Py_ssize_t owed = c.replies.count
     cdef int outcome
-    if c.pipeline is None or not row.plain:
+    if not row.plain:
         return GENERAL_PATH
     parse_words(c.argv, c.argc, SETTING if row.is_write else READING, &words)
     if words.context_at or words.keeps_deadline:
         return GENERAL_PATH
-    cdef Asked usual = c.pipeline.ask_otherwise(asked_by(c.pipeline, &words, row.is_write))
+    cdef Asked usual = pipeline.ask_otherwise(asked_by(pipeline, &words, row.is_write))
     try:
-        outcome = start(c, row, &words)
+        outcome = start_with_keys(c, pipeline, row, &words)
     finally:
-        c.pipeline.ask_otherwise(usual)
+        pipeline.ask_otherwise(usual)
     if outcome == DONE:
-        c.pipeline.named_level = words.level
+        pipeline.named_level = words.level
         if c.replies.count != owed:
-            c.pipeline.note_words(words.timeout_ms != 0)
+            pipeline.note_words(words.timeout_ms != 0)
     return outcome
 
 
@@ -139,36 +286,40 @@ cdef inline Asked asked_by(Pipeline pipeline, const VersionWords* words, bint is
     return asked
 
 
-cdef inline int start(Connection c, Command row, const VersionWords* words) except -1:
+cdef inline int start_with_keys(Connection c, Pipeline pipeline, Command row,
+                                const VersionWords* words) except -1:
     """`words` are those of a KV.GET or KV.SET, else NULL."""
     cdef KeyWords keys
-    if c.pipeline is None or not find_keys(c, row, &keys):
+    if not find_keys(c, row, &keys):
         return GENERAL_PATH
     cdef bint is_whole = c.keyspace.database >= WHOLE, has_one_key = keys.end - keys.first <= keys.step
     cdef const Arg* key = &c.argv[keys.first]
     cdef list stored = None
     if not (is_whole or has_one_key) and (stored := keys_of_one_slot(c, &keys)) is None:
         return GENERAL_PATH
-    if c.pipeline.checked_slots and c.keyspace.database == 0:
-        check_slot(c.pipeline, key_slot(<const uint8_t*>key.text, key.size), row.is_write)
-    c.reads_one_replica = c.readonly and not (words != NULL and words.level) and may_read_one_replica(c, key)
+    if pipeline.checked_slots and c.keyspace.database == 0:
+        check_slot(pipeline, key_slot(<const uint8_t*>key.text, key.size), row.is_write)
+    c.reads_one_replica = c.readonly and not (words != NULL and words.level) and (
+        may_read_one_replica(c, pipeline, key))
     cdef Access access = access_of(c, row, has_one_key)
-    if not row.is_write and row.route != SCRIPT and read_here(c, row, access):
+    if not row.is_write and row.route != SCRIPT and read_here(c, pipeline, row, access):
         return DONE
-    cdef Kind kind = kind_of(c.pipeline.coordinator.roster, c.keyspace.database, access,
-                             1 if c.reads_one_replica else c.pipeline.read_level, c.pipeline.write_level,
-                             c.pipeline.flags)
-    if c.pipeline.is_serial(True) != c.pipeline.is_serial(False) or (
-            not is_whole and c.pipeline.is_serial(True)):
+    cdef Kind kind = kind_of(pipeline.coordinator.roster, c.keyspace.database, access,
+                             1 if c.reads_one_replica else pipeline.read_level, pipeline.write_level,
+                             pipeline.flags)
+    if pipeline.is_serial(True) != pipeline.is_serial(False) or (
+            not is_whole and pipeline.is_serial(True)):
         return GENERAL_PATH
     if kind == ORDERED:
-        return join_batch(c, row, key, stored) if words == NULL or may_join(c, row, key) else GENERAL_PATH
+        if words != NULL and not may_join(c, pipeline, row, key):
+            return GENERAL_PATH
+        return join_batch(c, pipeline, row, key, stored)
     if c.watched and not row.is_write:
         return GENERAL_PATH
     if row.plain:
-        return start_plain(c, row, words)
-    if kind == PLAIN_READ and c.pipeline.gathering and c.pipeline.open_batch(stored_key(c, key)) is not None:
-        return join_batch(c, row, key, stored)
+        return start_plain(c, pipeline, row, words)
+    if kind == PLAIN_READ and pipeline.gathering and pipeline.open_batch(stored_key(c, key)) is not None:
+        return join_batch(c, pipeline, row, key, stored)
     return GENERAL_PATH
 
 
@@ -201,16 +352,16 @@ cdef inline Access access_of(Connection c, Command row, bint has_one_key) noexce
     return UPDATES
 
 
-cdef bint read_here(Connection c, Command row, Access access) except -1:
+cdef bint read_here(Connection c, Pipeline pipeline, Command row, Access access) except -1:
     """Return whether this node has answered a read alone. A leader does that at the time of its other
     commands, so that no key returns after one of them has found it expired. Raises the command's error."""
     cdef Database own = c.keyspace
     cdef Clock clock = own.shared.clock
     cdef uint64_t now_ms = clock.now_ms
-    if not c.pipeline.open_leased(own.database, c.reads_one_replica, access):
+    if not pipeline.open_leased(own.database, c.reads_one_replica, access):
         return False
-    c.keyspace = c.pipeline.leased
-    if c.pipeline.leased.leader is not None:
+    c.keyspace = pipeline.leased
+    if pipeline.leased.leader is not None:
         clock.now_ms = command_time_ms(clock)
     try:
         if row.body == NULL:
@@ -222,17 +373,17 @@ cdef bint read_here(Connection c, Command row, Access access) except -1:
         return False
     finally:
         c.keyspace, clock.now_ms = own, now_ms
-    c.pipeline.count_lease_read()
+    pipeline.count_lease_read()
     return True
 
 
-cdef bint may_join(Connection c, Command row, const Arg* key) except -1:
+cdef bint may_join(Connection c, Pipeline pipeline, Command row, const Arg* key) except -1:
     """Return whether a KV.SET may run in a batch. Raises BadLevel, as the router would."""
-    c.pipeline.coordinator.roster.plan_of(stored_key(c, key)).need(c.pipeline.write_level, True)
+    pipeline.coordinator.roster.plan_of(stored_key(c, key)).need(pipeline.write_level, True)
     return row.is_write
 
 
-cdef int join_batch(Connection c, Command row, const Arg* key, list stored) except -1:
+cdef int join_batch(Connection c, Pipeline pipeline, Command row, const Arg* key, list stored) except -1:
     """`stored` are the command's keys if it has several in a spread database."""
     if c.cold or (c.gated and row.route == SCRIPT):
         return GENERAL_PATH
@@ -240,12 +391,12 @@ cdef int join_batch(Connection c, Command row, const Arg* key, list stored) exce
     if row.is_write:
         if not c.traffic.has_room(c.keyspace.shared.store, c.parser.used):
             return wait(c, WAIT_ROOM)
-        c.pipeline.note_write(first, c.pipeline.write_level)
+        pipeline.note_write(first, pipeline.write_level)
     cdef Words words = Words(c.argv, c.argc, c.db, 3 if c.out.resp3 else 2, c.reads_one_replica)
-    return DONE if enqueue_words(c.pipeline, row, &words, stored or first) else wait(c, WAIT_REPLICAS)
+    return DONE if enqueue_words(pipeline, row, &words, stored or first) else wait(c, WAIT_REPLICAS)
 
 
-cdef int start_plain(Connection c, Command row, const VersionWords* words) except -1:
+cdef int start_plain(Connection c, Pipeline pipeline, Command row, const VersionWords* words) except -1:
     """Begin a GET or SET that needs no leader, or with `words` a KV.GET or KV.SET."""
     cdef Arg* v = c.argv
     cdef Arg* value
@@ -254,8 +405,8 @@ cdef int start_plain(Connection c, Command row, const VersionWords* words) excep
     cdef Py_ssize_t owed = c.replies.count
     cdef int64_t now_ms = <int64_t>c.keyspace.shared.clock.now_ms
     if not row.is_write:
-        outcome = c.pipeline.get(c.keyspace.database, v[1].text, v[1].size, c.reads_one_replica,
-                                 AS_VALUE if words == NULL else AS_VERSIONS)
+        outcome = pipeline.get(c.keyspace.database, v[1].text, v[1].size, c.reads_one_replica,
+                               AS_VALUE if words == NULL else AS_VERSIONS)
     else:
         value = (plain_value(v, c.argc, now_ms, &deadline_ms) if words == NULL
                  else versioned_value(v, words.expiry_at, now_ms, &deadline_ms))
@@ -263,14 +414,14 @@ cdef int start_plain(Connection c, Command row, const VersionWords* words) excep
             return GENERAL_PATH
         if not c.traffic.has_room(c.keyspace.shared.store, c.parser.used):
             return wait(c, WAIT_ROOM)
-        outcome = c.pipeline.set(c.keyspace.database, v[1].text, v[1].size, value.text, value.size,
-                                 <uint64_t>deadline_ms, AS_OK if words == NULL else AS_CONTEXT)
+        outcome = pipeline.set(c.keyspace.database, v[1].text, v[1].size, value.text, value.size,
+                               <uint64_t>deadline_ms, AS_OK if words == NULL else AS_CONTEXT)
     if outcome == HELD_BACK:
         return wait(c, WAIT_REPLICAS)
     if outcome != BEGUN:
         return GENERAL_PATH
     if c.replies.count != owed:
-        c.pipeline.note_row(row)
+        pipeline.note_row(row)
     return DONE
 
 
@@ -286,9 +437,9 @@ cdef list keys_of_one_slot(Connection c, const KeyWords* keys):
     return stored if are_together(stored) else None
 
 
-cdef bint may_read_one_replica(Connection c, const Arg* key) except -1:
+cdef bint may_read_one_replica(Connection c, Pipeline pipeline, const Arg* key) except -1:
     """Return whether READONLY applies to a command with this key. It does not at the key's master."""
-    return not c.on_cluster_port and not c.pipeline.own_slots[slot_in(stored_key(c, key))]
+    return not c.on_cluster_port and not pipeline.own_slots[slot_in(stored_key(c, key))]
 
 
 cdef inline bytes stored_key(Connection c, const Arg* key):

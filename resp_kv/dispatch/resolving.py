@@ -4,13 +4,15 @@ row at once, to its end, as a transaction does."""
 import logging
 from time import monotonic_ns
 
-from cluster.errors import StoreError
+from cluster.errors import NeedsDisk, Stalled, StoreError
+from cluster.quorum.levels import BadLevel
 from resp_kv.commands.permission import check_again
 from resp_kv.commands.portions import run_to_end
 from resp_kv.errors import CommandError
 
 log = logging.getLogger("resp_kv.dispatch.connection")
 
+EXPECTED_ERRORS = (BadLevel, CommandError, NeedsDisk, Stalled, StoreError)       # any other one is a bug
 HTTP_WORDS = (b"post", b"host:")     # what a browser sends before it comes to a hidden command
 
 ONLY_LISTENING = ("ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are "
@@ -65,6 +67,10 @@ def call(client, row, args):
         node.slow_calls.note_nested(client, row, args, nsec // 1000)
     node.traffic.commands += 1
     return value
+
+
+def aborted(text):
+    return "EXECABORT Transaction discarded because of: " + text.removeprefix("ERR ")
 
 
 def unknown_command(args):

@@ -79,7 +79,7 @@ cdef class Session(Call):
     def user(self, user):
         self.own_user, self.rights, self.restricted = user, user.selectors, user.restricted
         self.regate()
-        self.node.renew_consistency(self)
+        self.node.others.renew_consistency(self)
 
     @property
     def authenticated(self):

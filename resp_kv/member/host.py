@@ -7,6 +7,7 @@ shell/cluster/member_host.py.
 from collections.abc import Callable
 from typing import Protocol
 
+from resp_kv.node.cluster_view import Refusals
 from resp_kv.node.node import Node
 from resp_kv.users.origins import ByFile
 from resp_kv.users.versions import Values
@@ -48,7 +49,7 @@ class Sources(Protocol):
 
 class MemberHost(Protocol):
     @property
-    def peers(self) -> object:
+    def peers(self) -> Refusals | None:
         """What the LiveView asks why connections were refused, or None."""
 
     def is_reachable(self, member: int) -> bool:

@@ -28,9 +28,6 @@ class LogUse(PeerProtocol):
     def messages(self) -> Mapping[int, MessageHandler]:
         return {LOCAL_WRITES_KIND: self.heard}
 
-    def on_joined(self) -> None:
-        self.local.view.log_use = self
-
     def age_ms(self, database: int, is_local: bool) -> int:
         """Return how long ago a client of this node wrote a physical database, to within a second, or -1."""
         written_ms = self.written_ms.get((database, is_local))

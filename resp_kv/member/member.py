@@ -1,8 +1,9 @@
 """This node as a member of a cluster: all that stands between its clients' commands and its ClusterNode.
 
     ticks, frames, connections, documents ──▶ LocalMember ──▶ each PeerProtocol (protocol.py)
-                                                  │
-                        Node ── commands ──▶   router   ──▶ ClusterNode (cluster/node.py)
+                                                  │                    ▲
+                Node ── ClusterDispatcher ──▶  router ──▶ ClusterNode  │
+                  └──── OtherMembers ──────────────────────────────────┘
 
 The server, the simulator and the rigs of the tests all run this class (decision 0070). It has no socket,
 thread, file or clock: those are behind the ClusterNode's Environment, the Node's Host and the MemberHost.
@@ -14,6 +15,7 @@ from typing import TypeVar
 from cluster.node import ClusterNode
 from cluster.placement.document import Document
 from resp_kv.commands.scripts.shelf import shelf_of
+from resp_kv.dispatch.replicated import ClusterDispatcher
 from resp_kv.member.across import OpenTransactions
 from resp_kv.member.adapters import Blocking, Claims, SharedChoices, SharedCode
 from resp_kv.member.caching import Caching
@@ -24,6 +26,7 @@ from resp_kv.member.hot_keys import HotKeyCalls
 from resp_kv.member.interest.registrations import Registrations
 from resp_kv.member.interest.registry import Registry
 from resp_kv.member.log_use import LogUse
+from resp_kv.member.other_members import OtherMembers
 from resp_kv.member.peer_calls import CLIENT_IDS_A_MEMBER, PeerCalls
 from resp_kv.member.pressure import SharedPressure
 from resp_kv.member.protocol import FrameHandler, Header, PeerProtocol
@@ -56,6 +59,7 @@ class LocalMember:
         self.node = node
         self.cluster_node = cluster_node
         self.host = host
+        self.why_unformed: Callable[[], str] = why_unformed or cluster_node.status
         self.env = cluster_node.env
         self.membership = cluster_node.membership
         self.coordinator = cluster_node.coordinator
@@ -67,7 +71,12 @@ class LocalMember:
         self.build_router()
         self.build_protocols()
         node.traffic.replicated = True
-        node.router = Unformed(why_unformed or cluster_node.status)
+        self.use_router(Unformed(self.why_unformed))
+
+    def use_router(self, router: Router | Unformed) -> None:
+        dispatcher = self.node.dispatcher = ClusterDispatcher(router)
+        for client in list(self.node.clients.values()):
+            client.use_dispatcher(dispatcher)
 
     def build_router(self) -> None:
         config = self.node.config
@@ -75,7 +84,7 @@ class LocalMember:
                              siblings_max=config.get("siblings-max"))
         self.blocked = self.router.blocked = BlockedClients(self.router)
         self.coordinator.remote.executor = self.router
-        self.node.watchdog = Watchdog(self.router)
+        self.watchdog = Watchdog(self.router)
         self.router.redirects.use_mode(config.get("cluster-redirect"))
         config.subscribe("cluster-redirect", self.router.redirects.use_mode)
         config.subscribe("siblings-max", self.use_siblings_max)
@@ -85,8 +94,9 @@ class LocalMember:
 
     def build_protocols(self) -> None:
         node, coordinator = self.node, self.coordinator
-        relay = self.relay = node.relay = Relay(self)
-        self.calls = node.peer_calls = PeerCalls(node, relay, coordinator.roster.is_alive, self.env.timers)
+        relay = self.relay = Relay(self)
+        self.calls = PeerCalls(node, relay, coordinator.roster.is_alive, self.env.timers)
+        node.others = OtherMembers(self)
         self.register(relay)
         self.register(relay.outbox)
         self.register(relay.counts)
@@ -105,10 +115,10 @@ class LocalMember:
         self.pressure = self.register(SharedPressure(self))
         self.heartbeats = self.register(Heartbeats(self))
         self.retirement = self.register(Retirement(self))
-        self.register(LogUse(self))
+        self.log_use = self.register(LogUse(self))
         self.register(Blocking(self.blocked))
         self.open_transactions = self.register(OpenTransactions(self))
-        node.user_sharing = self.register(UserSharing(self))
+        self.user_sharing = self.register(UserSharing(self))
 
     def register(self, protocol: Registered) -> Registered:
         """Give a protocol its messages and all later events. Protocols hear of an event in this order."""
@@ -164,7 +174,7 @@ class LocalMember:
         self.view = self.node.cluster = LiveView(self.cluster_node, self.router.shared, self.host.peers)
         self.view.tls_ports = self.tls_ports.ports
         self.router.masters_changed()
-        self.node.use_router(self.router, True)
+        self.use_router(self.router)
         for protocol in self.protocols:
             protocol.on_joined()
 

@@ -53,7 +53,7 @@ class Relay(PeerProtocol):
         self.known_to = {}               # member -> kinds that it has heard of this node
         self.told_ms = {}                # member -> when it was last told them
         self.repeats = 0
-        self.arrivals = Arrivals(self)
+        self.arrivals = Arrivals(local.node, self.deliver)
         self.outbox = Outbox(local)
         self.counts = SharedCounts(local, self.outbox)
         self.channels.notice = self.announce_channels

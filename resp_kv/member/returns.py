@@ -85,7 +85,7 @@ class Returns(PeerProtocol):
             wait_ms = min(now_ms - absence.since_ms, BACKOFF_MS_MAX) + CONNECT_MS
             must_wait = row.generation != absence.generation
             self.postpone(absence, NOTICE_MS + (wait_ms if must_wait else 0))
-            for other in self.node.relay.others:
+            for other in self.node.others.members:
                 self.repeat(other)
         self.update()
 
@@ -111,7 +111,7 @@ class Returns(PeerProtocol):
         if (waiting, unannounced) != (view.waiting, view.unannounced):
             view.waiting, view.unannounced = waiting, unannounced
             view.refresh()
-            self.node.router.masters_changed()
+            self.node.dispatcher.router.masters_changed()
 
     # -- between nodes ------------------------------------------------------------------------
 
@@ -120,7 +120,7 @@ class Returns(PeerProtocol):
         body = b"".join([ENTRY.pack(returned, int(absence.end_ms - now_ms))
                          for returned, absence in self.absences.items() if absence.end_ms > now_ms])
         if body:
-            self.node.relay.send_one(member, RETURNS_KIND, b"", body)
+            self.node.others.send(member, RETURNS_KIND, b"", body)
 
     def heard(self, body: bytes) -> None:
         """Take what another node knows. Raises BadFrame."""

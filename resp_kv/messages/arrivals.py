@@ -8,6 +8,7 @@ A name is remembered from the first arrival to the second. Only a fault leaves o
 """
 
 from collections import OrderedDict, deque
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -36,10 +37,10 @@ class Arrival:
 
 
 class Arrivals:
-    """`queues` has what waits, by its sender. The `relay` (member/relay.py) delivers the frames."""
+    """`queues` has what waits, by its sender. `deliver(member, kind, key, body)` takes each frame."""
 
-    def __init__(self, relay: Any) -> None:
-        self.relay = relay
+    def __init__(self, node: Any, deliver: Callable[[int, int, bytes, bytes], None]) -> None:
+        self.node, self.deliver = node, deliver
         self.seen: OrderedDict[bytes, None] = OrderedDict()
         self.queues: dict[int, deque[Arrival]] = {}
 
@@ -51,12 +52,12 @@ class Arrivals:
                 earlier.leader = NOBODY
         queue.append(arrival)
         if self.must_wait(arrival):
-            wait_ms = self.relay.timers.of(timers.BUNDLE, arrival.leader)
-            self.relay.observers.node.host.call_later(wait_ms, partial(self.give_up, arrival))
+            wait_ms = self.node.others.wait_ms(timers.BUNDLE, arrival.leader)
+            self.node.host.call_later(wait_ms, partial(self.give_up, arrival))
         self.release()
 
     def must_wait(self, arrival: Arrival) -> bool:
-        if arrival.name in self.seen or arrival.leader not in self.relay.listening:
+        if arrival.name in self.seen or arrival.leader not in self.node.others.kinds_wanted:
             arrival.leader = NOBODY
         return arrival.leader != NOBODY
 
@@ -83,7 +84,7 @@ class Arrivals:
             self.seen.popitem(last=False)
         for frame in frames:
             with suppress(ValueError):     # a damaged one must not hold up those of other members
-                self.relay.deliver(member, *frame)
+                self.deliver(member, *frame)
 
 
 def encoded_frames(frames: list[Frame]) -> bytes:

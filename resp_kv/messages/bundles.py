@@ -61,18 +61,18 @@ class JobMessages:
 
     @property
     def me(self) -> int:
-        return int(self.node.router.coordinator.roster.me)
+        return int(self.node.others.me)
 
     # -- at the node that runs the job --------------------------------------------------------
 
     def bundle(self, messages: list[Message], report: Any, *ticket: int) -> Bundle | None:
         """Return the Bundle of a job's messages, or None if they need none."""
-        relay = self.node.relay
-        if relay is None:
+        others = self.node.others
+        if not others.is_cluster:
             return None
         wanted = kinds_in([one for one in messages if one.kind != KEY_EVENT_KIND])
         if wanted and (self.channels.kinds_wanted & wanted
-                       or any(relay.listening.get(member, wanted) & wanted for member in relay.others)):
+                       or any(others.kinds_wanted.get(member, wanted) & wanted for member in others.members)):
             return Bundle(NAME.pack(*ticket), messages, report)
         return None
 
@@ -85,7 +85,7 @@ class JobMessages:
             elif one.kind == KEY_EVENT_KIND:
                 receivers |= self.key_events.send(one.channel, one.text, one.slot)
             else:
-                receivers |= self.node.relay.outbox.send(
+                receivers |= self.node.others.send_to_listeners(
                     (one.topic,), one.kind, one.channel, one.text, len(one.channel) + len(one.text))
                 publish = self.channels.publish if one.kind == PLAIN_KIND else self.channels.publish_to_shard
                 publish(one.channel, one.text)
@@ -93,15 +93,15 @@ class JobMessages:
 
     def send_bundle(self, bundle: Bundle) -> int:
         """A copy for a node that has begun to listen since would come behind later commits."""
-        relay, messages = self.node.relay, bundle.messages
-        receivers: int = relay.outbox.send(
+        others, messages = self.node.others, bundle.messages
+        receivers: int = others.send_to_listeners(
             [one.topic for one in messages], BUNDLE_KIND, bundle.name, partial(self.body_for, messages),
             bundle.size())
         reached = list(members_in(receivers))
         if any(self.channels.is_heard_here(*one.topic) for one in messages):
             reached.append(self.me)
             self.deliver_here(bundle.name, messages)
-        left_out = [b"%d" % member for member in (*relay.listening, self.me) if member not in reached]
+        left_out = [b"%d" % member for member in (*others.kinds_wanted, self.me) if member not in reached]
         sent = [SENT, b"%d" % self.me, b" ".join(b"%d" % member for member in reached), b" ".join(left_out)]
         bundle.report.add_lines([*bundle.lines(), sent])
         return receivers
@@ -127,29 +127,28 @@ class JobMessages:
             self.send_copy(member, awaited, name, messages)
         if leader == NOBODY:
             others = [member for member in members if member != self.me]
-            wait_ms = self.node.relay.timers.among(timers.COPIES, others)
-            self.node.peer_calls.when_handled(others, wait_ms, then)
+            self.node.others.when_handled(others, timers.COPIES, then)
         else:
             then()
 
     def listening(self) -> dict[int, int]:
         """Return the kinds of messages that each member is known to want. This node counts itself as the
         others do, or one of the two arrivals would be missing just after its last listener has left."""
-        relay = self.node.relay
-        return {**relay.listening, self.me: relay.told | self.channels.kinds_wanted}
+        others = self.node.others
+        return {**others.kinds_wanted, self.me: others.kinds_asked_for | self.channels.kinds_wanted}
 
     def send_copy(self, member: int, awaited: int, name: bytes, messages: list[Message]) -> None:
         if member == self.me:
             self.deliver_here(name, messages)
         else:
             key = LEADER.pack(awaited) + name
-            self.node.relay.send_one(member, COPY_KIND, key, self.body_for(messages, member))
+            self.node.others.send(member, COPY_KIND, key, self.body_for(messages, member))
 
     # -- at both ------------------------------------------------------------------------------
 
     def deliver_here(self, name: bytes, messages: list[Message]) -> None:
         me = self.me
-        self.node.relay.arrivals.deliver_once(me, name, [self.frame_of(one, me) for one in messages])
+        self.node.others.deliver_once(name, [self.frame_of(one, me) for one in messages])
 
     def body_for(self, messages: list[Message], member: int) -> bytes:
         return encoded_frames([self.frame_of(one, member) for one in messages])

@@ -121,10 +121,10 @@ cdef class Departures:
 
 cpdef bint reads_weakly(client) except -1:
     """Return whether a client's reads may miss a write that a majority has acknowledged."""
-    pipeline = client.pipeline
-    if pipeline is None or (pipeline.read_level == QUORUM and not client.readonly):
+    asked = client.node.others.consistency_of(client)
+    if asked is None or (asked.read_level == QUORUM and not client.readonly):
         return False
-    plans = pipeline.coordinator.roster.plans
+    plans = client.node.cluster.coordinator.roster.plans
     return bool(client.readonly or not plans or not (
-        is_majority(pipeline.read_level, plans[0].count)
-        or (pipeline.read_level == LOCAL_QUORUM and plans[0].near == plans[0].everywhere)))
+        is_majority(asked.read_level, plans[0].count)
+        or (asked.read_level == LOCAL_QUORUM and plans[0].near == plans[0].everywhere)))

@@ -28,7 +28,7 @@ class KeyEvents:
         """Tell the listeners of all nodes."""
         if self.channels.held is not None:
             self.channels.hold(KEY_EVENT_KIND, channel, message, self.slot_of(db, key))
-        elif self.node.relay is None:
+        elif not self.node.others.is_cluster:
             self.publish_here(channel, message, db, key)
         else:
             self.send(channel, message, self.slot_of(db, key))
@@ -36,7 +36,7 @@ class KeyEvents:
     def send(self, channel: bytes, message: bytes, slot: int) -> int:
         """The same for an event of a slot that is held no longer. Return the members that get it, as bits."""
         view = self.node.cluster
-        receivers: int = self.node.relay.outbox.send(
+        receivers: int = self.node.others.send_to_listeners(
             ((PLAIN, channel),), KEY_EVENT_KIND, channel, partial(self.body_for, slot, message),
             len(channel) + len(message))
         if view is None:

@@ -14,6 +14,7 @@ from cluster.collections.stream import Stream
 from cluster.errors import StoreError
 from cluster.placement.keys import named_in
 from resp_kv.errors import CommandError
+from resp_kv.messages.at_replicas import Changes, Interests, Votes
 from resp_kv.messages.bundles import JobMessages
 from resp_kv.messages.changes import EACH_MENTION, Look, changes_of, events_of, forecast_events
 from resp_kv.messages.channels import EVENTS_KIND, Channels
@@ -49,9 +50,9 @@ class Observers:
         self.field_events = None         # set by the handler that runs: see events_of
         self.expiry = node.keyspaces[0].shared.store.expiry        # shell/expiry/tracker.pyx
         self.expiry.start(node.keyspaces[0].shared)
-        self.expiry_votes = None         # on a cluster: member/expiry_votes.py
-        self.caching = None              # the same: member/caching.py
-        self.registrations: Any = None   # the same: member/interest/registrations.py
+        self.expiry_votes: Votes | None = None     # on a cluster, as are the next two
+        self.caching: Changes | None = None
+        self.registrations: Interests | None = None
         self.others_track = False        # clients of other nodes keep copies
         self.is_tracked = False          # clients of any node do
         self.departures, self.reports = Departures(node, self), Reports(node, self)
@@ -74,8 +75,7 @@ class Observers:
         return MONITORED if self.monitors.clients else b"", self.chosen_here.encode()
 
     def share_choices(self):
-        if self.node.relay is not None:
-            self.node.relay.publish(*self.choices, EVENTS_KIND)
+        self.node.others.publish(*self.choices, EVENTS_KIND)
 
     def others_choose(self, member, chosen, is_monitored=False):
         """The same of another node; "" when it is gone."""
@@ -379,8 +379,7 @@ class Observers:
         """What is told of a whole batch of commands at once."""
         if self.tracking.broadcasts.changes:
             self.tracking.end_batch()
-        if self.node.peer_calls is not None:
-            self.node.peer_calls.send_barrier()
+        self.node.others.end_batch()
 
 
 def always_changes(row, args):

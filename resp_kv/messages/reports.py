@@ -101,7 +101,7 @@ class Reports:
             if client is not None and row.name != "flushdb":           # which may be a part of a FLUSHALL
                 self.node.note_time_at_leader(row, times[position], args, client)
         if lines and lines[0][0] == STAMP and not self.observers.tracking.trackers and (
-                self.node.relay.told & CACHED_KIND):
+                self.node.others.kinds_asked_for & CACHED_KIND):
             self.track(lines, [])                      # late notes must not reach the next client that tracks
         if not senders:
             return
@@ -172,14 +172,14 @@ class Fences:
 
     def send(self, member: int) -> list[Line]:
         """Send a fence to a member whose clients listen. Return the line that makes a reply wait for it."""
-        relay = self.node.relay
-        if relay is None or not relay.listening.get(member, 0) & (PLAIN_KIND | SHARD_KIND | CACHED_KIND):
+        others = self.node.others
+        if not others.kinds_wanted.get(member, 0) & (PLAIN_KIND | SHARD_KIND | CACHED_KIND):
             return []
         self.last_sent += 1
         fence = b"%d" % self.last_sent
-        if not relay.send_one(member, FENCE_KIND, b"", fence):
+        if not others.send(member, FENCE_KIND, b"", fence):
             return []
-        return [[FENCE, fence, b"%d" % self.node.router.coordinator.roster.me]]
+        return [[FENCE, fence, b"%d" % others.me]]
 
     def after(self, member: int, fence: int, then: Callable[[], None]) -> None:
         if fence <= self.last_heard.get(member, 0) or member in self.overdue:
@@ -198,7 +198,7 @@ class Fences:
             waiting.popleft()[1]()
 
     def check_later(self, member: int, fence: int) -> None:
-        wait_ms = self.node.relay.timers.of(timers.JOB_FENCE, member)
+        wait_ms = self.node.others.wait_ms(timers.JOB_FENCE, member)
         self.node.host.call_later(wait_ms, partial(self.check, member, fence))
 
     def check(self, member: int, fence: int) -> None:

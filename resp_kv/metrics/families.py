@@ -93,7 +93,7 @@ def collect(node):
     if node.cluster is not None and node.cluster.ready:
         yield from cluster(node.cluster)
         yield from peers(node)
-        yield from starmap(single, node.router.across.stats().items())
+        yield from starmap(single, node.others.cross_slot_fields().items())
         if node.cluster.coordinator.repairer is not None:
             yield from repair(node.cluster.coordinator.repairer, node)
 

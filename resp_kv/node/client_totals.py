@@ -60,7 +60,7 @@ class ClientTotals:
         return len(self.node.clients) * self.bytes_of_one(False) + len(self.with_tls) * TLS_BYTES
 
     def bytes_of_one(self, has_tls: bool) -> int:
-        return CONNECTION_BYTES + PIPELINE_BYTES * (self.node.router is not None) + TLS_BYTES * has_tls
+        return CONNECTION_BYTES + PIPELINE_BYTES * bool(self.node.others.is_cluster) + TLS_BYTES * has_tls
 
     def count_later(self, client: Any) -> None:
         """Note that a client which has left `active` has a share, or had one."""

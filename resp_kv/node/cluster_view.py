@@ -10,7 +10,7 @@ cross to the other side and back. Only of what it has no replica another one is 
 DBSIZE show a cluster client follows, so that the nodes of one data centre show every key once.
 """
 
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from cluster.placement.cluster_version import OLDEST
 from cluster.placement.databases import is_whole
@@ -39,6 +39,14 @@ class NodeLine(NamedTuple):
     is_connected: bool = True          # requests can be sent there now
     cluster_client_port: int = 0
     tls_port: int = 0                  # 0: it has none, or has not told it
+
+
+class Refusals(Protocol):
+    """Why connections to other nodes have failed: shell/cluster/peers.py."""
+
+    def refusal_at(self, address: tuple[str, int]) -> str: ...
+
+    def refused_lately(self) -> list[str]: ...
 
 
 class ClusterView:
@@ -104,7 +112,7 @@ class LiveView(ClusterView):
 
     ready = True
 
-    def __init__(self, cluster_node, shared, peers=None):
+    def __init__(self, cluster_node, shared, peers: Refusals | None = None):
         self.membership, self.coordinator = cluster_node.membership, cluster_node.coordinator
         self.trust_clock, self.register = cluster_node.trust_clock, cluster_node.register
         self.timekeeper, self.shared, self.peers = cluster_node.timekeeper, shared, peers
@@ -112,7 +120,6 @@ class LiveView(ClusterView):
         self.waiting = frozenset()         # members that are masters only where no other replica can be
         self.unannounced = frozenset()     # members that have returned, and that MOVED does not name yet
         self.tls_ports = {}                # by node id
-        self.log_use = None                # the member's LogUse
         self.stop_announced_until_ms = 0   # by KV.TOPOLOGY STOPPING, on the monotonic clock
         self.refresh()
 

@@ -33,12 +33,12 @@ def usual_flags(config):
     return 0 if config.get("sloppy-quorum") else STRICT
 
 
-def consistency_of(client: Any) -> Any:
-    """Return what applies to a connection: its Pipeline, or a Consistency."""
-    if client.pipeline is not None:
-        return client.pipeline
-    applying = Consistency(client.node.config)
-    apply_choices(client, applying)
+def consistency_of(client: Any) -> Consistency:
+    """Return what applies to a connection, whether or not it has replicas."""
+    applying = client.node.others.consistency_of(client)
+    if applying is None:
+        applying = Consistency(client.node.config)
+        apply_choices(client, applying)
     return applying
 
 

@@ -7,6 +7,8 @@ and `error` (None or the text of what went wrong), and some work has a `value`.
 
 from typing import NamedTuple
 
+from resp_kv.node.host_parts import Processes, ScriptReports, ScriptsElsewhere
+
 
 class Token:
     """Work that was started. `done` is set last."""
@@ -36,6 +38,10 @@ class OldDump(NamedTuple):
 
 class Host:
     startup_rss_bytes = 0            # at the start, without the data
+    copying = False                  # the last save or flush makes a checkpoint, too
+    processes: Processes | None = None                 # if this node is one of several `processes`
+    own_script: ScriptReports | None = None            # on a cluster, as is the next
+    remote_scripts: ScriptsElsewhere | None = None
 
     def call_later(self, delay_ms, callback):
         """Call it as a turn of its own; a Timer."""
@@ -188,6 +194,11 @@ class Host:
     def link_buffer_bytes(self):
         """Return the memory of the buffers of these connections."""
         return 0
+
+    def sentinel_master(self, local_host: str) -> tuple[str, int] | None:
+        """Return the host and port of the first master that a Sentinel names to a client which has come to
+        `local_host`, if there is one."""
+        return None
 
     def sentinel_client_bytes(self):
         """Return the memory of the connections to the Sentinel port."""

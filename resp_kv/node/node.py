@@ -2,7 +2,8 @@
 
 No command reaches the outside world by itself. What time it is says `now_ms`, how long something takes
 `monotonic_ms`, which never jumps; the driver sets both once a turn. What needs processes, files or threads
-goes through `host` (host.py). So a node runs the same in a test on a virtual clock.
+goes through `host` (host.py), and what needs other nodes through `others` (other_nodes.py). So a node runs
+the same in a test on a virtual clock.
 """
 
 import time
@@ -15,11 +16,12 @@ from resp_kv.messages.observers import Observers
 from resp_kv.node.absent_keys import AbsentKeys
 from resp_kv.node.atomicity import Atomicity
 from resp_kv.node.client_totals import ClientTotals
-from resp_kv.node.consistency import apply_choices, usual_flags
+from resp_kv.node.cluster_view import LiveView
 from resp_kv.node.equivalent_dots import EquivalentDots
 from resp_kv.node.host import Host
 from resp_kv.node.latency import LatencyMonitor
 from resp_kv.node.meter import Meter, Series
+from resp_kv.node.other_nodes import OtherNodes
 from resp_kv.node.running import Running
 from resp_kv.node.slow_calls import SlowCalls
 from resp_kv.node.slowlog import RECENT_ENTRIES, TRACE_USEC, SlowLog
@@ -67,23 +69,16 @@ class Node(Running):
         self.latency = LatencyMonitor(config, self)
         self.pause_until_ms, self.pause_mode = 0, None
         self.paused_at_ms = 0           # the time of day at which a pause began: expiry stands still there
-        self.router = None          # where commands with keys go while traffic.replicated
-        self.watchdog = None            # of a cluster's replies: routing/pipeline/faults.py
-        self.cluster = None             # what CLUSTER and KV commands know: see cluster_view.py
-        self.sentinel_directory = None  # with a Sentinel port or a read port: sentinel/directory.py
+        self.others = OtherNodes()      # the LocalMember of a cluster's node replaces it
+        self.cluster: LiveView | None = None    # once the cluster is formed: its members and their slots
+        self.dispatcher = None          # only for dispatch/ and above; None stands for that of a single node
         self.observers = Observers(self)
         self.channels = self.observers.channels
         self.users = Users(config, commands, self.clients, self.host.read_users)
         config.subscribe("requirepass", self.users.set_password)
         self.missing_users = MissingUsers(self.users)
-        self.user_sharing = None        # on a cluster: member/users/sharing.py
-        self.shared_users = None        # once the users are shared: member/users/shared.py
-        self.processes = None           # as one of several `processes`: shell/processes/group.py
-        self.own_script = self.remote_scripts = None       # on a cluster: shell/busy/scripts.py
         self.has_busy_database = False  # a script of a whole database is overdue at another node
         self.is_holding_clients = self.is_awaiting_time = False
-        self.relay = None               # takes messages to other nodes (member/relay.py)
-        self.peer_calls = None          # and calls to them (member/peer_calls.py)
         self.waiting = Waiting(self.traffic, self.host.call_after_timeout)
         self.absent_keys, self.watches = AbsentKeys(), Watches(self)
         self.purged_hashes = EquivalentDots()
@@ -139,43 +134,9 @@ class Node(Running):
         self.watches.clients.pop(client, None)
         self.client_totals.leave(client)
 
-    def new_pipeline(self, client):
-        """A client's line of replies from replicas, None while there are none."""
-        if self.router is None or self.router.coordinator is None:
-            return None
-        return self.router.new_pipeline(client)
-
-    def renew_consistency(self, client):
-        """Work out a connection's levels and time-outs again, after a change to its choices, its user or the
-        configuration."""
-        line = client.pipeline
-        if line is not None:
-            line.follow_defaults()
-            line.flags = usual_flags(self.config)
-            line.cuts = client.choices is None and self.config.get("cluster-unknown-outcome") == "disconnect"
-            apply_choices(client, line)
-
     def note_replica_error(self, text):
         self.traffic.errors += 1
         self.stats.note_error(text.partition(" ")[0])
-
-    def use_router(self, router, replicated):
-        """From now on commands with keys go to replicas, if `replicated`; KV commands in any case."""
-        self.router = router
-        for client in list(self.clients.values()):
-            client.use_pipeline(self.new_pipeline(client))
-        self.set_replicated(replicated)
-
-    def note_fault(self):
-        """An exception has interrupted work that other clients may be waiting for."""
-        if self.watchdog is not None:
-            self.watchdog.note_fault()
-
-    def set_replicated(self, replicated):
-        """Whether there are other nodes."""
-        if self.traffic.replicated != replicated:
-            self.traffic.replicated = replicated
-            self.waiting.begin_anew()
 
     @property
     def activity(self):
@@ -290,9 +251,9 @@ class Node(Running):
         """Note the execution of a command that has no reply of its own to be timed. With a low threshold it
         has an entry already."""
         if 0 <= self.traffic.slow_usec <= usec and not self.slowlog.add_run(usec, args, client):
-            line = client.pipeline
+            asked = self.others.consistency_of(client)
             self.note_slow(row, usec, args, client,
-                           level=line.write_level if row.is_write else line.read_level)
+                           level=asked.write_level if row.is_write else asked.read_level)
 
     def note_time_at_leader(self, row, nsec, args, client):
         """Add the time that a client's command has taken in a job to the time that it took to send it."""

@@ -171,9 +171,9 @@ cdef bint has_long_run(dict runs) except -1:
 cdef str address_in(node, uint32_t wait):
     """Return the address of the member that a wait names, or "". An election is that of no one node."""
     cdef int member = member_of_wait(wait)
-    if not node.traffic.replicated or node.router.coordinator is None or awaited_in(wait) == FOR_ELECTION:
+    if node.cluster is None or awaited_in(wait) == FOR_ELECTION:
         return ""
-    roster = node.router.coordinator.roster
+    roster = node.cluster.coordinator.roster
     if member == THIS_NODE and awaited_in(wait) != FOR_REPLICA:
         member = roster.me
     return roster.name_of(member) if 0 <= member < len(roster.members) else ""

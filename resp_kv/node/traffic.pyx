@@ -1,5 +1,7 @@
 """Counters and switches that every command touches, shared by all connections of a node."""
 
+cimport cython
+
 from cluster.errors import StoreError
 
 
@@ -13,16 +15,20 @@ cdef class Traffic:
         self.tracking = True
         self.woken, self.told, self.departing = [], [], []
 
+    @cython.nonecheck(False)
     cdef bint has_room(self, Store store, size_t command_bytes) except -1:
         """False: a write has to wait. Raises WriteRefused where the store takes none, but not on a node that
         has others: they store what it cannot (cluster/requests/writes.pyx)."""
         if self.slow_links:
             return False
-        try:
-            if not store.room():
-                return False
-        except StoreError:
-            if not self.replicated:
-                raise
+        if not (room_or_refusal(store) if self.replicated else store.room()):
+            return False
         store.admitted_bytes += command_bytes
+        return True
+
+
+cdef int room_or_refusal(Store store) except -1:
+    try:
+        return store.room()
+    except StoreError:
         return True

@@ -122,14 +122,6 @@ class Waiting:
         if waiter is not None and waiter.blocked is not None:
             waiter.blocked.rights_changed()
 
-    def begin_anew(self):
-        """Keys belong to this node alone now, or no longer: all run their commands again, and have the time
-        that is left to them."""
-        for client, waiter in list(self.waiters.items()):
-            if client in self.waiters and not (waiter.blocked is not None and waiter.blocked.is_popping):
-                self.leave_queues(client, waiter)
-                client.wake()
-
     def end(self, client, answer=NULL_ARRAY):
         """Its time is over, somebody wakes it, or it is served. False: it does not wait.
 

@@ -119,7 +119,7 @@ class Watches:
                 continue
             then = partial(self.renewed, client, watched)
             if self.node.traffic.replicated:
-                self.node.router.renew_watch(client, watched, then)
+                self.node.others.renew_watch(client, watched, then)
             else:
                 then({place: self.look_again(place, seen) for place, seen in watched.items()})
             return

@@ -61,12 +61,12 @@ class Masters:
 
     def claim(self, partitions: int) -> None:
         self.own_claim = 0 if self.is_retiring else partitions
-        for member in self.node.relay.others:
+        for member in self.node.others.members:
             self.tell(member)
 
     def tell(self, member: int) -> None:
         body = self.own_claim.to_bytes((self.own_claim.bit_length() + 7) // 8, "little")
-        self.node.relay.send_one(member, CLAIM_KIND, b"", body)
+        self.node.others.send(member, CLAIM_KIND, b"", body)
 
     def heard(self, member: int, body: bytes) -> None:
         claim = int.from_bytes(body[:SLOTS // 8], "little")

@@ -2,6 +2,7 @@ from collections.abc import Callable
 from typing import Any
 
 from cluster.quorum.failure import Failure
+from resp_kv.routing.across.scheduler import Scheduler
 from resp_kv.routing.execute.job import Job
 
 class Router:
@@ -12,6 +13,7 @@ class Router:
     siblings_max: int
     redirects: Any
     durability: Any
+    across: Scheduler
     blocked: Any
     scans: Any
     services: dict[bytes, Callable[..., None]]

@@ -15,10 +15,11 @@ NEED_DATA = frozenset({*ROUTES[Route.SCAN].split(), "exec", "function|list", "fu
 class Unformed:
     """`why()` returns the reason that clients are told."""
 
-    coordinator = None
-
     def __init__(self, why: Callable[[], str]) -> None:
         self.why = why
+
+    def new_pipeline(self, client: Any) -> None:
+        return None
 
     def start(self, client: Any, row: Any, args: list[bytes]) -> object:
         if row.first_key == 0 and not (row.is_write or row.movable_keys) and row.name not in NEED_DATA:

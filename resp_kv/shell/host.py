@@ -91,9 +91,8 @@ class ServerHost(Host):
 
     def refuse_client(self, address):
         """Why this client must not come in, or None."""
-        node = self.server.node
-        if node.processes is not None and not self.is_in_script:
-            node.processes.catch_up()
+        if self.server.processes is not None and not self.is_in_script:
+            self.server.processes.catch_up()
         return self.refusal(address, len(self.server.node.clients) >= self.server.clients_max)
 
     def refusal(self, address, is_full):
@@ -287,6 +286,12 @@ class ServerHost(Host):
 
     def link_buffer_bytes(self):
         return sum(link.buffer_bytes for link in self.server.driver.links.values())
+
+    def sentinel_master(self, local_host):
+        for master in self.server.sentinel_directory.masters().values():
+            if master is not None:
+                return master.instance.host_for(local_host), master.instance.port
+        return None
 
     def sentinel_client_bytes(self):
         return 0 if self.server.sentinel is None else self.server.sentinel.memory_bytes

@@ -112,6 +112,7 @@ class Server:
 
     def __init__(self, config, piped, place):
         self.config, self.piped, self.place = config, piped, place
+        self.processes = self.sentinel_directory = None        # its ProcessGroup, and a Directory
         self.system_limits = SystemLimits()
         config.use_system_limit(self.system_limits.read())
         if self.system_limits.address_bytes or 0 < config.sizing.limit_bytes <= FRUGAL_LIMIT_BYTES:
@@ -151,7 +152,7 @@ class Server:
                               f"it, so {RESTORE}") from None
         except (DocumentError, EngineError, IdentityError, OSError, StoreError) as error:
             raise CannotStart(f"cannot open the data in {self.directory}: {error}") from None
-        if self.node.processes is not None:
+        if self.processes is not None:
             self.follow_processes()
         self.old_dumps.find()
         self.listen()
@@ -260,7 +261,7 @@ class Server:
         if self.place is not None:
             from resp_kv.shell.processes.group import ProcessGroup  # it takes memory
 
-            self.node.processes = ProcessGroup(self.place, self.node)
+            self.processes = self.node.host.processes = ProcessGroup(self.place, self.node)
         self.background = Background(
             self.loop, self.engine, self.clock, self.node,
             reader_threads=self.config.get("reader-threads"),
@@ -342,7 +343,7 @@ class Server:
             len(document.present) if document is not None else 0)
 
     def follow_processes(self):
-        group = self.node.processes
+        group = self.processes
         self.signals.follow([group.changed_signal], lambda _: self.node.host.call_later(0, group.tick))
         group.begin()
 
@@ -396,7 +397,7 @@ class Server:
         if self.config.get("sentinel-port") or self.config.get("sentinel-read-port"):
             from resp_kv.shell.sentinel.directories import directory_of
 
-            self.node.sentinel_directory = directory_of(self)
+            self.sentinel_directory = directory_of(self)
             self.listen_on_port("sentinel-read-port")
         if self.config.get("sentinel-port"):
             from resp_kv.shell.sentinel.listener import SentinelListener  # it takes memory
@@ -524,8 +525,8 @@ class Server:
     def tick(self, now_ms, ticks_a_second):
         node = self.node
         node.stats.tick(now_ms)
-        if node.processes is not None:
-            node.processes.tick()
+        if self.processes is not None:
+            self.processes.tick()
         self.expiry.tick()
         self.census.maintain()
         if node.pause_mode is not None and now_ms >= node.pause_until_ms:
@@ -615,8 +616,8 @@ class Server:
         for client in list(self.node.clients.values()):
             if client not in self.last_clients:
                 self.driver.close(client)
-        if self.node.processes is not None:
-            self.node.processes.end()
+        if self.processes is not None:
+            self.processes.end()
         if self.dumps is not None:
             await self.dumps.source.stop()
         self.reclaimer.stop()

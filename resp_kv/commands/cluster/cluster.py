@@ -183,8 +183,8 @@ def myshardid(client, args):
          summary="One line about each node: id, address, flags, slots.")
 def nodes(client, args):
     # Without a library it is a person or `redis-cli --cluster`, which asks over each of its connections.
-    if is_routed_connection(client):
-        client.node.router.redirects.note_reader(client, is_program=bool(client.lib_name))
+    if is_connection(client):
+        client.node.others.note_nodes_read(client, is_program=bool(client.lib_name))
     return Verbatim("".join([node_line(client, member) for member in members(client)]))
 
 
@@ -212,15 +212,15 @@ def slots(client, args):
     return sorted(rows, key=lambda row: row[0])
 
 
-def is_routed_connection(client):
+def is_connection(client):
     """A script that asks for the map changes nothing about its connection, which may be at another node."""
-    return getattr(client, "source", None) != "lua" and client.pipeline is not None
+    return getattr(client, "source", None) != "lua"
 
 
 def note_map(client):
     """This client goes by the slots from now on, and wants to hear when they have moved."""
-    if is_routed_connection(client):
-        client.node.router.redirects.map_is_told(client)
+    if is_connection(client):
+        client.node.others.note_slots_read(client)
 
 
 def other_names(client, member):

@@ -11,8 +11,8 @@ from resp_kv.commands.table import command
     summary="Shows the hints that this node keeps: for whom, how many, how old, how fast they go out.",
 )
 def hints(client, args):
-    router = client.node.router
-    kept = getattr(getattr(router, "coordinator", None), "hints", None)
+    cluster = client.node.cluster
+    kept = None if cluster is None else cluster.coordinator.hints
     if kept is None:
         return []
     members = lines(client)

@@ -46,8 +46,8 @@ def leaders(client: Any, args: list[bytes]) -> list[dict[str, Any]]:
             "hints": hints,
             "standing": {addresses[member]: cluster.coordinator.standings.state_of(member, partition)
                          for member in cluster.document.assignments[partition].written},
-            "majority-write-age-ms": cluster.log_use.age_ms(keyspace.database, False),
-            "local-write-age-ms": cluster.log_use.age_ms(keyspace.database, True),
+            "majority-write-age-ms": client.node.others.write_age_ms(keyspace.database, is_local=False),
+            "local-write-age-ms": client.node.others.write_age_ms(keyspace.database, is_local=True),
         })
     return rows
 

@@ -92,7 +92,7 @@ def coordinator_of(client, stored, members):
     """Who coordinates plain writes now, as this node sees it; nil: nobody."""
     if not client.node.traffic.replicated:
         return members[0].id
-    coordinator = client.node.router.coordinator
+    coordinator = client.node.cluster.coordinator
     plan = coordinator.roster.plan_for(stored)
     member = coordinator.roster.quickest(plan, coordinator.defaults.write_level)
     return members[member].id if member >= 0 else None

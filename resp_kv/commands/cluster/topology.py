@@ -46,7 +46,7 @@ change_command = partial(
 def cluster_of(client):
     cluster = client.node.cluster
     if cluster is None and client.node.traffic.replicated:
-        raise CommandError(f"ERR this node is not part of a cluster yet: {client.node.router.why()}")
+        raise CommandError(f"ERR this node is not part of a cluster yet: {client.node.others.why_unformed()}")
     if cluster is None or not cluster.ready:
         raise CommandError("ERR this node is not part of a cluster")
     return cluster

@@ -100,7 +100,7 @@ def setuser(client, args):
         raise CommandError("ERR Usernames can't contain spaces or null characters")
     yield from catch_up_users(client)
     with changing(client):
-        if shared := client.node.shared_users:
+        if shared := client.node.others.shared_users:
             shared.quorum.check(client)
         try:
             client.node.users.change(args[2], args[3:])
@@ -121,7 +121,7 @@ def deluser(client, args):
         raise CommandError("ERR The 'default' user cannot be removed")
     yield from catch_up_users(client)
     with changing(client):
-        if shared := client.node.shared_users:
+        if shared := client.node.others.shared_users:
             shared.quorum.check(client, only_deletes=True)
         count = sum([client.node.users.delete(name) for name in args[2:]])
         client.node.missing_users.report()
@@ -192,7 +192,7 @@ def load(client, args):
     check_file(client)
     yield from catch_up_users(client)
     with changing(client):
-        if shared := client.node.shared_users:
+        if shared := client.node.others.shared_users:
             shared.quorum.check(client)
         try:
             text = client.node.users.read()
@@ -207,16 +207,16 @@ def load(client, args):
 def load_text(node, text):
     node.users.load(text)
     node.missing_users.report()
-    if node.shared_users:
-        node.shared_users.loaded()
-    elif node.user_sharing:
-        node.user_sharing.saved.sources.note_load(text)
+    if node.others.shared_users:
+        node.others.shared_users.loaded()
+    else:
+        node.others.note_users_loaded(text)
 
 
 @admin_command("acl|save", arity=2, complexity=PER_USER, tips=EVERY_NODE,
                summary="Writes the users into the file that aclfile names.")
 def save(client, args):
-    shared = client.node.shared_users
+    shared = client.node.others.shared_users
     if shared and shared.saves_changes and not client.node.config.get("aclfile"):
         yield from confirm_change(client, args, shared, saved=True)
         return OK
@@ -224,10 +224,10 @@ def save(client, args):
     yield from catch_up_users(client)
     with changing(client):
         client.node.host.save_users(client.node.users.as_file)
-        if shared := client.node.shared_users:
+        if shared := client.node.others.shared_users:
             shared.save(users=True, requirepass=False)
-        elif sharing := client.node.user_sharing:
-            sharing.saved.sources.note_save()
+        else:
+            client.node.others.note_users_saved()
     yield from confirm_change(client, args, shared, saved=True)
     return OK
 

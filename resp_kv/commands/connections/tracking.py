@@ -1,11 +1,10 @@
 """CLIENT TRACKING and its kin: a client is told when what it has read is changed (messages/tracking.py)."""
 
 from resp_kv.commands.connections.client import on_off, own_command
-from resp_kv.commands.other_nodes import has_client, propagate
+from resp_kv.commands.other_nodes import has_client
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.table import arg
 from resp_kv.errors import CommandError, SyntaxFault
-from resp_kv.messages.channels import CACHED_KIND
 from resp_kv.messages.tracking import Tracker
 from resp_kv.resp.values import OK, SetOf
 
@@ -97,15 +96,8 @@ def tracking(client, args):
         client.node.observers.track(client, None)
         return OK
     client.node.observers.track(client, continued(Tracker(**options), tracker_of(client)))
-    relay = client.node.relay
-    if relay is not None:                # no read may follow before the other nodes tell of changes
-        relay.announce()
-        registrations = client.node.observers.registrations
-        registrations.add_tracker(tracker_of(client))
-        if not relay.is_known(CACHED_KIND):
-            yield from propagate(client)
-        if client.may_wait:
-            yield from registrations.wait(client, [])
+    # No read may follow before the other nodes tell of changes.
+    yield from client.node.others.begin_tracking(client, tracker_of(client))
     return OK
 
 

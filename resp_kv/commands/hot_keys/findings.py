@@ -9,7 +9,7 @@ from collections.abc import Generator, Iterable, Iterator
 from typing import Any, NamedTuple
 
 from resp_kv.commands.hot_keys.sketch import Sketch
-from resp_kv.commands.other_nodes import calls_of
+from resp_kv.commands.other_nodes import may_call
 from resp_kv.resp.encoding import decoded_commands
 from resp_kv.users.rights import READ
 
@@ -58,10 +58,9 @@ def readable(client: Any, entries: list[Entry]) -> list[Entry]:
 def ask_members(client: Any, words: list[bytes],
                 members: list[int] | None = None) -> Generator[int, None, dict[int, Findings]]:
     """Call some members, or all others. Those that are silent, too old or without findings are left out."""
-    calls = calls_of(client)
-    if calls is None:
+    if not may_call(client):
         return {}
-    replies = yield from calls.call(client, [b"HOTKEYS", *words], members)
+    replies = yield from client.node.others.call(client, [b"HOTKEYS", *words], members)
     return {member: from_reply(reply) for member, reply in replies.items() if reply.startswith(b"*1\r\n")}
 
 

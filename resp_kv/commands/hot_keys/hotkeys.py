@@ -21,7 +21,6 @@ from resp_kv.commands.hot_keys.run import (
     start_run,
     stop_run,
 )
-from resp_kv.commands.other_nodes import asks_every_master
 from resp_kv.commands.table import arg, command, container
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import OK
@@ -105,15 +104,15 @@ def get(client: Any, args: list[bytes]) -> Generator[int, None, object]:
 
 def served_ranges(client: Any) -> list[tuple[int, int]]:
     """Return the slots for which the client uses this node: all, unless it is a cluster client."""
-    if not asks_every_master(client):
+    if not client.node.others.is_cluster_client(client):
         return [(0, SLOTS - 1)]
     return [ends for line in client.node.cluster.lines() if line.is_myself for ends in line.ranges]
 
 
 def ask_processes(client: Any, words: list[bytes]) -> Generator[int, None, list[Findings]]:
-    if client.node.processes is None or is_on_own_port(client):
+    if client.node.host.processes is None or is_on_own_port(client):
         return []
-    members = [member for member in client.node.processes.members() if member >= 0]
+    members = [member for member in client.node.host.processes.members() if member >= 0]
     return list((yield from ask_members(client, words, members)).values())
 
 

@@ -44,16 +44,16 @@ def check_complete(client):
 def check_share_level(client):
     """A transaction or a script lists a spread database from this node's replicas, without the router. Raise
     NOQUORUM if too few of the others are alive for its read level."""
-    pipeline = getattr(client, "pipeline", None) if client.keyspace.synchronous else None
-    if pipeline is None or is_whole(client.keyspace.database):
+    asked = client.node.others.consistency_of(client) if client.keyspace.synchronous else None
+    if asked is None or is_whole(client.keyspace.database):
         return
-    roster = pipeline.coordinator.roster
+    roster = client.node.cluster.coordinator.roster
     if roster.are_all_alive():
         return
     for plan in roster.plans:
-        if plan.is_read_here and not roster.can_meet(plan, pipeline.read_level, False):
+        if plan.is_read_here and not roster.can_meet(plan, asked.read_level, False):
             try:
-                raise CommandError(refused_at_once(roster, plan, pipeline.read_level, False))
+                raise CommandError(refused_at_once(roster, plan, asked.read_level, False))
             except BadLevel as error:
                 raise CommandError(f"ERR {error}") from None
 

@@ -109,10 +109,10 @@ def sunsubscribe(client, args):
     summary="Sends a message to all who listen to a channel, and says how many they are.")
 def publish(client, args):
     node = client.node
-    relay, channels = node.relay, node.channels
-    if relay is None:
+    channels = node.channels
+    if not node.others.is_cluster:
         return channels.publish(args[1], args[2])
-    relay.publish(args[1], args[2])
+    node.others.publish(args[1], args[2])
     told, elsewhere = channels.publish(args[1], args[2]), channels.count_elsewhere(PLAIN, args[1])
     return told if not elsewhere or is_on_cluster_port(client) else told + elsewhere
 
@@ -124,8 +124,8 @@ def publish(client, args):
     complexity="O(N) where N is the number of clients subscribed to the receiving shard channel.",
     summary="Sends a message to all who listen to a shard channel.")
 def spublish(client, args):
-    if client.node.relay is not None:
-        client.node.relay.publish(args[1], args[2], SHARD_KIND)
+    if client.node.others.is_cluster:
+        client.node.others.publish(args[1], args[2], SHARD_KIND)
     channels = client.node.channels
     return channels.publish_to_shard(args[1], args[2]) + channels.count_elsewhere(SHARD, args[1])
 

@@ -19,7 +19,7 @@ script_command = partial(command, group="scripting", acl_categories=("@slow", "@
 def kill_anywhere(client, killer):
     """End the script that runs at this node, or else at another one. `killer` is "SCRIPT" or "FUNCTION".
     Raises CommandError."""
-    scripts, remote = scripts_of(client.node), client.node.remote_scripts
+    scripts, remote = scripts_of(client.node), client.node.host.remote_scripts
     if scripts.running is None and remote is not None and client.may_wait:
         yield from remote.kill(client, killer)
     else:

@@ -145,7 +145,7 @@ def stats(client, args):
 
 def running_elsewhere(client, functions):
     """Describe the function that another node runs, or return None. Its keys and arguments stay there."""
-    remote = client.node.remote_scripts
+    remote = client.node.host.remote_scripts
     found = remote and remote.running_function(function.name for function in functions.functions.values())
     if not found:
         return None

@@ -8,7 +8,6 @@ import logging
 import re
 from typing import NamedTuple
 
-from resp_kv.commands.other_nodes import asks_every_master
 from resp_kv.commands.read_port import refusal_of_write_flag
 from resp_kv.commands.scripts.run import Run
 from resp_kv.commands.scripts.scripts import FLAGS
@@ -105,7 +104,7 @@ class Functions:
 
     def is_repeated(self, client, name, code):
         """Return whether a cluster client asks for a change that it has just made at another master."""
-        return self.shelf.is_unconfirmed(name, code) and asks_every_master(client)
+        return self.shelf.is_unconfirmed(name, code) and client.node.others.is_cluster_client(client)
 
     def restore(self, client, codes, policy):
         """All of these libraries or none: `append` to what is there, `replace` those of the same names, or

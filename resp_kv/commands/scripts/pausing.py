@@ -15,7 +15,7 @@ def busy_error(client: Any, command: Any) -> CommandError | None:
     node = client.node
     error: CommandError | None = None
     if node.scripts is None or node.scripts.running is None:
-        error = node.remote_scripts.refusal(client, command)
+        error = node.host.remote_scripts.refusal(client, command)
     elif "allow_busy" not in command.flags or (command.first_key and node.traffic.replicated):
         error = node.scripts.busy()
     return error

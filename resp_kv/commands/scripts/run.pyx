@@ -257,8 +257,8 @@ cdef class Run(Caller):
         self.looked_ns = monotonic_ns()
         limit_ms = self.node.config.get("busy-reply-threshold")
         is_overdue = 0 < limit_ms <= self.running_ms
-        if self.node.own_script is not None:
-            self.node.own_script.goes_on(self, is_overdue)
+        if self.node.host.own_script is not None:
+            self.node.host.own_script.goes_on(self, is_overdue)
         if is_overdue:
             self.node.host.serve_while_busy()
         return KILLED if self.killed else None

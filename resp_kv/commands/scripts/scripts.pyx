@@ -124,8 +124,8 @@ cdef class Scripts:
             raise CommandError(described(failure, run.name)) from None
         finally:
             self.running = before
-            if run.looked_ns != run.began_ns and run.node.own_script is not None:
-                run.node.own_script.ended(run)
+            if run.looked_ns != run.began_ns and run.node.host.own_script is not None:
+                run.node.host.own_script.ended(run)
         if run.killed and run.instant is not None:     # it has caught the error, and returned
             raise ScriptKilled(KILLED.decode())
         if run.must_wait:

@@ -105,7 +105,7 @@ class Shelf:
 
     def share(self, script):
         """Tell the other nodes of a Script that a client has given."""
-        if self.node.relay is None:
+        if not self.node.others.is_cluster:
             return
         if script.origin == LOADED or len(script.text) <= GREETING_BYTES_MAX:
             self.tell(SCRIPT_KEYS[script.origin], script.text)
@@ -134,8 +134,7 @@ class Shelf:
     # -- between nodes ------------------------------------------------------------------------
 
     def tell(self, key, body=b""):
-        if self.node.relay is not None:
-            self.node.relay.publish(key, body, CODE_KIND)
+        self.node.others.publish(key, body, CODE_KIND)
 
     def told(self, name):
         """(key, body) that tell of a library."""

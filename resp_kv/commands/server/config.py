@@ -55,12 +55,12 @@ def config_set(client, args):
     if sets_users(client.node, args):
         yield from catch_up_users(client)
     with changing(client):
-        if shared := client.node.shared_users if sets_users(client.node, args) else None:
+        if shared := client.node.others.shared_users if sets_users(client.node, args) else None:
             shared.quorum.check(client)
-        if client.node.processes is None:
+        if client.node.host.processes is None:
             client.node.config.set(list(zip(args[2::2], args[3::2], strict=True)))
         else:
-            client.node.processes.set(client, args)
+            client.node.host.processes.set(client, args)
         client.node.missing_users.report()
         if shared:
             shared.configured(args)
@@ -77,8 +77,8 @@ def config_set(client, args):
 def resetstat(client, args):
     with changing(client):
         reset_statistics(client.node)
-        if client.node.processes is not None:
-            client.node.processes.note_reset()
+        if client.node.host.processes is not None:
+            client.node.host.processes.note_reset()
     yield from confirm_processes(client, args)
     return OK
 
@@ -98,11 +98,10 @@ def config_rewrite(client, args):
     yield from catch_up_users(client)
     with changing(client):
         client.node.users.check_rewritable()
-        group = client.node.processes
+        group = client.node.host.processes
         client.node.config.rewrite(client.node.users.for_configuration, group and group.server_lines())
-        if sharing := client.node.user_sharing:
-            sharing.saved.sources.note_rewrite()
-        if shared := client.node.shared_users:
+        client.node.others.note_config_rewritten()
+        if shared := client.node.others.shared_users:
             shared.save(users=not client.node.config.get("aclfile"), requirepass=True)
     yield from confirm_change(client, args, shared, saved=True)
     return OK

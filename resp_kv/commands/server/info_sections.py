@@ -325,22 +325,17 @@ def cluster(node):
         lines += transfers(node.cluster)
         lines += [(f"data_centre{number}", centre._asdict())
                   for number, centre in enumerate(centres_of(coordinator))]
-    lines += [("broken_invariant", coordinator.env.broken_invariant or ""), *user_sharing(node)]
+    lines += [("broken_invariant", coordinator.env.broken_invariant or ""),
+              *node.others.user_sharing_fields().items()]
     return [*lines, ("clock_agreed", int(node.cluster.timekeeper.agreed)),
-            ("moves_obstacle", node.cluster.moves_obstacle()), *node.router.across.stats().items(),
+            ("moves_obstacle", node.cluster.moves_obstacle()), *node.others.cross_slot_fields().items(),
             ("stop_announced", int(node.monotonic_ms < node.cluster.stop_announced_until_ms)),
             *empty_user_files(node), *node.cluster.cluster_node.clock_jumps.stats().items()]
 
 
 def empty_user_files(node):
-    if node.shared_users:
-        yield "shared_users_empty_files", " and ".join(node.shared_users.saved.empty_files())
-
-
-def user_sharing(node):
-    if sharing := node.user_sharing:
-        yield "shared_users", sharing.state
-        yield "shared_users_obstacle", sharing.why_waiting()
+    if node.others.shared_users:
+        yield "shared_users_empty_files", " and ".join(node.others.shared_users.saved.empty_files())
 
 
 def transfers(view):

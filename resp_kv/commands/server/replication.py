@@ -36,18 +36,11 @@ TARGET = [arg("args", "oneof", args=[
 )
 def wait(client, args):
     wanted, wait_ms = integer(args[1]), timeout_ms(client, args[2])
-    durability = durability_of(client)
-    if durability is None:
-        return 0
+    others = client.node.others
     if client.keyspace.synchronous:                     # inside EXEC nothing waits
-        return durability.least(client.pipeline)
+        return others.certain_copies(client)
     give_up_ms = client.node.monotonic_ms + wait_ms if wait_ms else None
-    return max(0, (yield from durability.count(client.pipeline, wanted, give_up_ms, False)) - 1)
-
-
-def durability_of(client):
-    """None on a node without a cluster, and for a script that has come from another node."""
-    return None if getattr(client, "pipeline", None) is None else client.node.router.durability
+    return max(0, (yield from others.count_copies(client, wanted, give_up_ms, synced=False)) - 1)
 
 
 @wait_command(
@@ -64,13 +57,12 @@ def waitaof(client, args):
     if wanted < 0:
         raise CommandError("ERR value is out of range, must be positive")
     wait_ms = timeout_ms(client, args[3])
-    durability = durability_of(client)
     if client.keyspace.synchronous:                     # inside EXEC nothing waits
         return [0, 0]
     give_up_ms = client.node.monotonic_ms + wait_ms if wait_ms else None
     copies = 0
-    if durability is not None and (wanted or (local and client.pipeline.written_slots)):
-        copies = yield from durability.count(client.pipeline, wanted, give_up_ms, True)
+    if wanted or (local and client.node.others.has_unsynced_writes(client)):
+        copies = yield from client.node.others.count_copies(client, wanted, give_up_ms, synced=True)
     replicas = max(0, copies - 1)
     if local == 0:
         return [0, replicas]

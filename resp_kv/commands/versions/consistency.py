@@ -22,32 +22,32 @@ from resp_kv.resp.values import OK
     summary="Shows or sets the consistency levels of this connection.",
 )
 def consistency(client, args):
-    if client.node.traffic.replicated and client.pipeline is None:
+    if client.node.traffic.replicated and client.node.cluster is None:
         raise CommandError("CLUSTERDOWN the cluster is not formed yet: see CLUSTER INFO")
     if len(args) == 1:
         return described(client, consistency_of(client))
     client.choices = checked_choices(client, args[1:]).over(client.choices or Choices())
-    client.node.renew_consistency(client)
+    client.node.others.renew_consistency(client)
     return OK
 
 
 def described(client, asked):
     return {
         "READ": levels.text_of(asked.read_level), "WRITE": levels.text_of(asked.write_level),
-        "SLOPPY": "no" if asked.flags & STRICT or needs_replicas(client) else "yes",
+        "SLOPPY": "no" if asked.flags & STRICT or needs_replicas(client, asked) else "yes",
         "READ-TIMEOUT": asked.read_timeout_ms, "WRITE-TIMEOUT": asked.write_timeout_ms,
     }
 
 
-def needs_replicas(client):
+def needs_replicas(client, asked):
     """Return whether the connection's database rules fallbacks out at both of its levels."""
-    pipeline, database = client.pipeline, client.keyspace.database
-    if pipeline is None:
+    cluster, database = client.node.cluster, client.keyspace.database
+    if cluster is None:
         return False
-    roster = pipeline.coordinator.roster
+    roster = cluster.coordinator.roster
     plan = roster.plan_for(stored_key(database, b""))
-    return all(roster.needs_replicas(plan, database, level, pipeline.flags)
-               for level in (pipeline.read_level, pipeline.write_level))
+    return all(roster.needs_replicas(plan, database, level, asked.flags)
+               for level in (asked.read_level, asked.write_level))
 
 
 def checked_choices(client, words):
@@ -66,11 +66,11 @@ def checked_choices(client, words):
 
 def check_possible(client, code, writing):
     """Raise BadLevel if no key has the replicas for a level."""
-    if client.pipeline is None:
+    if client.node.cluster is None:
         dc = client.node.config.get("node-dc")
         levels.need(code, (dc,), dc)
         return
-    for plan in client.pipeline.coordinator.roster.plans:
+    for plan in client.node.cluster.coordinator.roster.plans:
         try:
             plan.need_of(code, writing)
             return

@@ -145,7 +145,7 @@ def conflicts(client, args):
 
 def losers_of(client, key):
     """Nothing loses unseen on a node without others: there are no concurrent plain writes."""
-    router = client.node.router
-    if router is None or router.coordinator.journal is None:
+    cluster = client.node.cluster
+    if cluster is None or cluster.coordinator.journal is None:
         return []
-    return router.coordinator.journal.of(stored_key(client.keyspace.database, key))
+    return cluster.coordinator.journal.of(stored_key(client.keyspace.database, key))

@@ -39,7 +39,7 @@ class SharedLevels(PeerProtocol):
         if levels != own:
             self.node.config.adopt(DIRECTIVE, levels)
             for client in self.node.clients.values():
-                self.node.renew_consistency(client)
+                self.node.others.renew_consistency(client)
 
     # -- levels without an entry --------------------------------------------------------------
 

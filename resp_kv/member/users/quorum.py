@@ -73,5 +73,5 @@ class UserQuorum:
             raise CommandError("ERR done on this node, but before it had caught up with others; repeat it")
 
     def members_to_ask(self) -> list[int]:
-        others, group = list(self.local.counted_others()), self.node.processes
+        others, group = list(self.local.counted_others()), self.node.host.processes
         return [] if group is not None and set(others) <= set(group.members()) else others

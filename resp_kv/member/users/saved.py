@@ -96,8 +96,8 @@ class SavedUsers:
             if self.has_levels:
                 values |= level_values(self.node.config.get(DIRECTIVE))
             edited = differing(values, {key: entry.rules for key, entry in self.known.items()})
-            if self.node.processes is not None:
-                edited = self.node.processes.users.edits_among(edited, values)
+            if self.node.host.processes is not None:
+                edited = self.node.host.processes.user_edits_among(edited, values)
             self.user_set.merge(Update(True, saved={
                 key: Entry(max(self.sources.edited_ms(key), self.known.get(key, NO_ENTRY).at_ms + 1),
                            values.get(key, ())) for key in edited if key not in put_back}))
@@ -202,10 +202,10 @@ class SavedUsers:
 
     def write_sources(self) -> None:
         """The `processes` of a server have the same files, so each first takes what the others have saved."""
-        if self.node.processes is None:
+        if self.node.host.processes is None:
             self.write_due_sources()
-        elif self.node.shared_users is not None and self.due_saves():
-            with self.node.processes.changing():
+        elif self.node.others.shared_users is not None and self.due_saves():
+            with self.node.host.processes.changing():
                 self.write_due_sources()
 
     def due_saves(self) -> dict[str, int]:

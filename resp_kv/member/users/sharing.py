@@ -48,7 +48,7 @@ log = logging.getLogger("resp_kv.users")
 
 
 class UserSharing(PeerProtocol):
-    """Sets `node.shared_users` when sharing begins. `local` is the LocalMember. Raises OSError."""
+    """Sets `node.others.shared_users` when sharing begins. `local` is the LocalMember. Raises OSError."""
 
     def __init__(self, local: Any) -> None:
         self.local, self.node = local, local.node
@@ -73,7 +73,7 @@ class UserSharing(PeerProtocol):
     @property
     def state(self) -> str:
         """What INFO shows."""
-        return "yes" if self.node.shared_users else "waiting" if self.is_wanted else "no"
+        return "yes" if self.node.others.shared_users else "waiting" if self.is_wanted else "no"
 
     def why_waiting(self) -> str:
         """Return "" unless the state is `waiting`. It names no user, since INFO needs fewer rights."""
@@ -92,7 +92,7 @@ class UserSharing(PeerProtocol):
 
     @property
     def is_asking(self) -> bool:
-        return not self.node.shared_users and (self.is_wanted or self.is_new) and self.has_joined
+        return not self.node.others.shared_users and (self.is_wanted or self.is_new) and self.has_joined
 
     # -- events -------------------------------------------------------------------------------
 
@@ -102,8 +102,8 @@ class UserSharing(PeerProtocol):
         has_lost_disk = membership.generation != self.first_generation
         is_founder = (self.is_new and not has_lost_disk
                       and membership.document.standings[membership.index].joined == 1)
-        if self.node.shared_users:
-            self.node.shared_users.levels.is_founder = is_founder
+        if self.node.others.shared_users:
+            self.node.others.shared_users.levels.is_founder = is_founder
         elif self.is_wanted or (self.is_new and not is_founder):
             self.hold_clients(True)
             self.repeat_calls()
@@ -114,7 +114,8 @@ class UserSharing(PeerProtocol):
     def on_connected(self, member: int) -> None:
         if self.is_asking:
             self.send_offer(member, b"ASK", self.own_offer())
-        elif member in self.offers and not self.node.shared_users:     # it asked before there was a way back
+        elif member in self.offers and not self.node.others.shared_users:
+            # It asked before there was a way back.
             self.send_offer(member, b"OFFER", self.own_offer())
 
     def on_member_lost(self, member: int) -> None:
@@ -122,14 +123,14 @@ class UserSharing(PeerProtocol):
         self.accepting.discard(member)
 
     def tick(self) -> None:
-        if self.node.shared_users:
+        if self.node.others.shared_users:
             return
         now_ms = self.local.env.monotonic_ms
         if self.is_asking and now_ms >= self.ask_ms:
             self.ask_ms = now_ms + self.local.env.timers.anywhere(timers.USERS_ASK)
             self.repeat_calls()
             self.advance()
-        if self.node.is_holding_clients and not self.node.shared_users:
+        if self.node.is_holding_clients and not self.node.others.shared_users:
             if not self.give_up_ms:
                 self.give_up_ms = now_ms + self.local.env.timers.anywhere(timers.USERS_CATCH_UP)
             if self.knows_enough():
@@ -146,7 +147,7 @@ class UserSharing(PeerProtocol):
 
     def receive(self, member: int, args: list[bytes]) -> int:
         """Raises ValueError."""
-        shared = self.node.shared_users
+        shared = self.node.others.shared_users
         match args:
             case [b"BEGUN", text]:
                 (shared or self.begin(decoded_update(text))).receive(member, [b"ASK", text])
@@ -250,7 +251,7 @@ class UserSharing(PeerProtocol):
         if not (self.is_wanted or self.is_standalone):
             log.warning("cluster-shared-users is not set, but this node shares its users, because its "
                         "cluster has begun to (docs/internals/shared-users.md)")
-        shared = self.node.shared_users = SharedUsers(self.local, self.saved)
+        shared = self.node.others.shared_users = SharedUsers(self.local, self.saved)
         self.local.register(shared)
         self.local.register(shared.levels)
         return shared

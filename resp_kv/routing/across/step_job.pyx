@@ -85,7 +85,7 @@ cdef class StepJob(Job):
             need_all(view, self.stored)
             raise
         if releases:
-            locks = context.real.router.locks
+            locks = context.real.cluster.cluster_node.locks
             locks.mark_waits.release(self.stored, locks)
         if self.messages:
             self.messages = bundled(context.real, self.header, self.messages, self.report)

@@ -54,7 +54,7 @@ cdef list run_step(CommandContext context, Step step, Header header, list reques
     cdef Run run = Run.__new__(Run)
     run.context, run.view, run.step, run.header = context, context.view, step, header
     run.may_wait = len(requests) == 1
-    run.mark_waits = context.real.router.locks.mark_waits
+    run.mark_waits = context.real.cluster.cluster_node.locks.mark_waits
     run.view.overlay.passes_marks = True
     cdef list answers = [run.answer(request) for request in requests]
     if step == HOLD or step == HOLD_FIRST:

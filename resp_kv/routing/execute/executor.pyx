@@ -85,7 +85,7 @@ cdef int execute_incoming(router, IncomingCommand command) except -1:
         command.answer(None, refusal(f"ERR internal error: the coordinator of this key was sent {error}"))
     except Exception:
         log.exception("a command from another node failed")
-        router.node.note_fault()
+        router.node.others.note_fault()
         command.answer(None, "ERR internal error, see the coordinator's log")
     return 0
 

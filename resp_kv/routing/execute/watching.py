@@ -44,7 +44,7 @@ def watch(context: Any, key: bytes) -> bytes:
     """Return the element of a WATCH's reply for one key. Raises NeedsDisk."""
     node, keyspace = context.node.real, context.keyspace
     node.absent_keys.note_watch(context, key, keyspace.dot(key))
-    seen = look_at(keyspace, key, seen_below(node.router.coordinator, stored_key(keyspace.database, key)))
+    seen = look_at(keyspace, key, seen_below(node.cluster.coordinator, stored_key(keyspace.database, key)))
     return b" ".join(dot_words(seen))
 
 
@@ -76,7 +76,7 @@ def holds(context: Any, place: Place, seen: Seen) -> bool:
         return bool(written == seen or node.purged_hashes.are_equivalent(place, seen, written))
     dot = keyspace.dot(key)
     if isinstance(seen, Missing) and may_be_purged(
-            node.router.coordinator, stored_key(keyspace.database, key), dot, seen.since_hlc):
+            node.cluster.coordinator, stored_key(keyspace.database, key), dot, seen.since_hlc):
         return False
     if is_unchanged(keyspace, key, seen):
         return True

@@ -12,7 +12,7 @@ cdef struct Words:                     # a command as its connection has parsed 
 
 
 cdef class Batches:
-    cdef object router
+    cdef readonly object router
     cdef Traffic traffic
     cdef tuple shared                  # two dicts: scope -> the Batch that takes more clients; the blind one
     cdef int flush(self) except -1

@@ -197,7 +197,7 @@ cdef class Batch:
             then(None, error.text)
         except Exception:
             log.exception("commands of a client could not be sent to their replicas")
-            self.router.node.note_fault()
+            self.router.node.others.note_fault()
             then(None, "ERR internal error, see the server's log")
         return 0
 

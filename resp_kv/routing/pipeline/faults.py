@@ -30,7 +30,7 @@ def error_line(node: Any, error: Exception) -> str:
     if isinstance(error, BadLevel):
         return f"ERR {error}"
     log.error("a command failed on its way to the replicas", exc_info=error)
-    node.note_fault()
+    node.others.note_fault()
     return INTERNAL_ERROR
 
 

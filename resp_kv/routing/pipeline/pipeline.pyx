@@ -111,7 +111,7 @@ cdef class PendingReply(Reply):
         name, self.form = b"get" if self.form == AS_VALUE else b"kv.get", AS_BYTES
         levels = Levels(request.level, request.level, request.timeout_ms, pipeline.write_timeout_ms,
                         request.flags)
-        read_as_job(pipeline.owner.node.router, name, request.key, 3 if pipeline.replies.out.resp3 else 2,
+        read_as_job(pipeline.batches.router, name, request.key, 3 if pipeline.replies.out.resp3 else 2,
                     levels, (<object>self).resolve)
         return 0
 

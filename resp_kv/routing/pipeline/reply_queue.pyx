@@ -12,6 +12,7 @@ cimport cython
 
 # What Router.start says of a command. They stand here so that a node without others need not load that.
 LOCAL, HERE, STARTED, WAIT = object(), object(), object(), object()
+NEEDS_WORDS = object()     # only Dispatcher.start says that
 
 
 @cython.no_gc              # the line lets go of its replies when they are written or forgotten

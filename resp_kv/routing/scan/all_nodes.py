@@ -74,8 +74,8 @@ class ScanCommand(NamedTuple):
 class ClusterScans:
     """The scans that a node runs or serves. Each `then` takes an encoded reply or an error, and None."""
 
-    def __init__(self, node, coordinator, advise):
-        self.node, self.coordinator, self.advise = node, coordinator, advise
+    def __init__(self, node, coordinator, advise, job_of):
+        self.node, self.coordinator, self.advise, self.job_of = node, coordinator, advise, job_of
         self.roster, self.shares = coordinator.roster, Shares(node, coordinator.roster)
         self.readers, self.replicas = self.shares.readers, ReplicaScans(node, coordinator)
 
@@ -239,7 +239,7 @@ class ClusterScan:
         self.awaited = {}                  # member -> what takes its answer
         self.is_watching, self.meetings = False, 0
         self.runs_here = False             # this node is scanning its part
-        self.levels = client.node.router.job_of(client, row, args).levels
+        self.levels = scans.job_of(client, row, args).levels
         self.database = client.keyspace.database
 
     def is_wanted(self):

@@ -242,7 +242,7 @@ class RemoteScripts:
         killed_ms = self.killed_ms.pop(killer, None)
         if killed_ms is None or self.shell.peers.now_ms >= killed_ms + KILL_SHARED_MS:
             return False
-        scans = self.node.router.scans
+        scans = self.node.dispatcher.router.scans
         if scans.is_cluster_client(client) or not scans.must_guess(client):
             return bool(scans.is_cluster_client(client))
         answers: list[Any] = []

@@ -32,8 +32,8 @@ class BusySignals(PeerProtocol):
         self.missing: dict[Any, int] = {}              # links without one -> when to try again, in ms
         self.incoming: list[Channel] = []
         self.background_ns: int | None = None          # CPU time of the other threads, while there is no room
-        self.own_script = shell.node.own_script = OwnScript(self)
-        self.remote_scripts = shell.node.remote_scripts = RemoteScripts(self)
+        self.own_script = shell.node.host.own_script = OwnScript(self)
+        self.remote_scripts = shell.node.host.remote_scripts = RemoteScripts(self)
         self.driver.after_stall = self.after_stall
 
     def stop(self) -> None:

@@ -187,7 +187,7 @@ class ClusterShell(Events):
     def on_exception(self, loop, context):
         """A timer or a turn has ended in an exception."""
         loop.default_exception_handler(context)
-        self.node.note_fault()
+        self.node.others.note_fault()
 
     def why_unformed(self):
         """Return why this node is no member yet, with the first seed that refuses its connection."""
@@ -565,7 +565,7 @@ class ClusterShell(Events):
     def use_config(self):
         self.cluster_node.use_options(self.options())
         for client in self.node.clients.values():
-            self.node.renew_consistency(client)
+            self.node.others.renew_consistency(client)
 
     def options(self):
         get = self.config.get

@@ -39,7 +39,7 @@ class Collector:
 
     def __init__(self, server: Any, source: Source, file: DumpFile, check: Callable[[], None]) -> None:
         self.server, self.source, self.file, self.check = server, source, file, check
-        self.coordinator: Any = None if server.cluster is None else server.node.router.coordinator
+        self.coordinator: Any = server.node.cluster and server.node.cluster.coordinator
         self.failures: Counter[int] = Counter()            # by member
 
     async def collect(self) -> None:

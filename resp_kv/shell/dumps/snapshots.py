@@ -73,7 +73,7 @@ class Snapshots:
 
     @property
     def coordinator(self) -> Any:
-        return self.node.router.coordinator
+        return self.node.cluster and self.node.cluster.coordinator
 
     async def take(self, part: Part) -> Pinned:
         """Raises LedElsewhere, too."""
@@ -113,7 +113,7 @@ class Snapshots:
             raise DumpFailed(INCOMPLETE)
 
     def check_held(self, partitions: list[int]) -> None:
-        if error := self.node.router.scans.replicas.check_held(partitions):
+        if error := self.node.dispatcher.router.scans.replicas.check_held(partitions):
             raise DumpFailed(str(error))
         if self.coordinator.env.broken_invariant is not None:
             raise DumpFailed("a node has halted")

@@ -28,6 +28,7 @@ from resp_kv.shell.processes.record import Fields, Status
 from resp_kv.shell.processes.start import Place
 from resp_kv.shell.processes.users import GroupUsers
 from resp_kv.shell.tls import FILES
+from resp_kv.users.versions import Values
 
 LOOK_MS = 2
 
@@ -63,9 +64,9 @@ class ProcessGroup:
         self.catch_up()
         if self.refused or self.users.has_news():
             self.write_news()
-        if self.node.shared_users is not None and not self.has_stored:
+        if self.node.others.shared_users is not None and not self.has_stored:
             self.has_stored = True
-            self.node.shared_users.saved.store()   # it could not write the common files while it began
+            self.node.others.shared_users.saved.store()   # it could not write the common files while it began
         self.report()
 
     def write_news(self) -> None:
@@ -128,6 +129,9 @@ class ProcessGroup:
 
     def note_reset(self) -> None:
         self.add({"resets": self.fields.get("resets", 0) + 1})
+
+    def user_edits_among(self, keys: list[str], values: Values) -> list[str]:
+        return self.users.edits_among(keys, values)
 
     def server_lines(self) -> dict[str, list[str]]:
         return config_file.server_lines(self.fields)

@@ -57,25 +57,25 @@ class GroupUsers:
         if fields.get("shared") != known.get("shared"):
             self.recorded = set_in(fields["shared"])
             self.merge(self.recorded.whole(), is_late=is_late)
-        elif fields.get("users") and self.node.shared_users is None:
+        elif fields.get("users") and self.node.others.shared_users is None:
             self.adopt(known, fields, is_late=is_late)
         elif fields.get("users") and known.get("users"):       # from a process that has not begun to share
             values = values_in(fields["users"])
             keys = differing(values_in(known["users"]), values)
             self.define(values, keys, is_late=is_late)
-            self.node.shared_users.changed(map(as_bytes, names_in(keys)))
-        if self.node.shared_users is not None:
-            self.node.shared_users.levels.apply()              # they win over an earlier CONFIG SET
+            self.node.others.shared_users.changed(map(as_bytes, names_in(keys)))
+        if self.node.others.shared_users is not None:
+            self.node.others.shared_users.levels.apply()              # they win over an earlier CONFIG SET
 
     def merge(self, update: Update, *, is_late: bool) -> None:
-        if self.node.shared_users is not None:
-            self.node.shared_users.merge(NO_MEMBER, update, is_late=is_late)
+        if self.node.others.shared_users is not None:
+            self.node.others.shared_users.merge(NO_MEMBER, update, is_late=is_late)
         elif update.is_settled:
-            self.node.user_sharing.begin(update)
+            self.node.others.user_sharing.begin(update)
 
     def adopt(self, known: Fields, fields: Fields, *, is_late: bool) -> None:
         """A process that starts keeps what the operator has edited in the aclfile, and passes it on."""
-        sources, values = self.node.user_sharing.saved.sources, values_in(fields["users"])
+        sources, values = self.node.others.user_sharing.saved.sources, values_in(fields["users"])
         own_text, sources.acl_text = sources.acl_text, as_bytes(fields["aclfile"])
         if not known and own_text != sources.acl_text:
             before, sources.acl_text = sources.values(), own_text
@@ -99,17 +99,17 @@ class GroupUsers:
 
     def has_news(self) -> bool:
         """Return whether this process knows more of the shared users than the record."""
-        shared = self.node.shared_users
+        shared = self.node.others.shared_users
         return shared is not None and (self.recorded is None or vars(shared.user_set) != vars(self.recorded))
 
     def news(self, fields: Fields) -> Fields:
         """Return the fields that have to change."""
         if self.has_news():
-            text = self.node.shared_users.user_set.whole().encoded().decode()
+            text = self.node.others.shared_users.user_set.whole().encoded().decode()
             return {"shared": text, "users": None, "users_ms": monotonic_ms()}
-        if self.node.shared_users is not None:
+        if self.node.others.shared_users is not None:
             return {}
-        values, text = values_of(self.node.users), shown(self.node.user_sharing.saved.sources.acl_text)
+        values, text = values_of(self.node.users), shown(self.node.others.user_sharing.saved.sources.acl_text)
         if values == values_in(fields.get("users") or {}) and text == fields["aclfile"]:
             return {}
         return {"users": values, "aclfile": text, "users_ms": monotonic_ms()}

@@ -28,7 +28,7 @@ class SentinelListener:
 
     def __init__(self, server: Any) -> None:
         self.server, self.node, self.config = server, server.node, server.config
-        self.directory: Directory = self.node.sentinel_directory
+        self.directory: Directory = server.sentinel_directory
         if server.cluster is not None:
             server.cluster.member.heartbeats.on_update = self.announce_changes
         self.connections: set[Connection] = set()

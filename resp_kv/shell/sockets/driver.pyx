@@ -49,7 +49,6 @@ from resp_kv.node.running cimport Running
 from resp_kv.node.traffic cimport Traffic, monotonic_ns
 from resp_kv.resp.buffered cimport are_buffers_full, kept_bytes_max
 from resp_kv.resp.parser cimport Parser
-from resp_kv.routing.pipeline.pipeline cimport Pipeline
 from resp_kv.shell.sockets.alarm cimport open_alarm, set_alarm
 from resp_kv.shell.sockets.epoll cimport (
     EPOLL_CLOEXEC, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLONESHOT, EPOLLOUT, EPOLLRDHUP, epoll_create1,
@@ -591,7 +590,7 @@ cdef class Driver(Links):
     def give_up(self, connection):
         """A bug or lack of memory while serving one client must not touch the others."""
         log.exception("serving %s failed, its connection is closed", connection)
-        self.node.note_fault()
+        self.node.others.note_fault()
         (<Running>self.node).current_client = None
         if connection is not None:
             self.close(connection)
@@ -709,7 +708,7 @@ cdef class Driver(Links):
                 self.environment.loaded()
             except Exception:
                 log.exception("going on after a read from the disk failed")
-                self.node.note_fault()
+                self.node.others.note_fault()
 
     def go_on(self, list waiters):
         """The loop has had its turn: long commands take their next step."""
@@ -857,7 +856,7 @@ cdef inline void prefetch_client(Connection connection) noexcept:
     side by side during `recv`, instead of one after the other."""
     prefetch_object(<void*>connection, sizeof(Connection))
     prefetch_object(<void*>connection.parser, sizeof(Parser))
-    prefetch_object(<void*>connection.pipeline, sizeof(Pipeline))
+    prefetch_object(<void*>connection.pipeline, connection.dispatcher.pipeline_bytes)
     prefetch_line(<void*>connection.replies)
     prefetch_line(<void*>connection.unread)
     prefetch_line(<void*>connection.out)

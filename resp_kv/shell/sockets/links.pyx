@@ -164,10 +164,10 @@ cdef class Links(Turns):
             log.warning("node %s at %s: %s; the connection is closed", link.node_id, link.address,
                         error)
             if link.ready:
-                self.node.note_fault()
+                self.node.others.note_fault()
             self.close_link(link, str(error))
         else:
-            self.node.note_fault()
+            self.node.others.note_fault()
             log.error("serving node %s failed, the connection is closed", link.node_id, exc_info=error)
             self.close_link(link, "internal error")
 
@@ -281,7 +281,7 @@ cdef class Links(Turns):
     cdef int set_off(self) except -1:
         """All clients were served: what they have gathered leaves."""
         if self.traffic.departing:
-            self.node.router.depart()
+            self.node.dispatcher.router.depart()
         if self.coordinator is not None:
             self.coordinator.depart()
         return 0
@@ -307,7 +307,7 @@ cdef class Links(Turns):
         if self.coordinator is not None and self.coordinator.replica.touched:
             self.node.observers.caching.tell()
         if self.coordinator is not None and self.coordinator.replica.changed:
-            self.node.router.blocked.notify_changed()
+            self.node.dispatcher.router.blocked.notify_changed()
             return True
         return len(self.traffic.woken) != 0 or len(self.traffic.departing) != 0
 

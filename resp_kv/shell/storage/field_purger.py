@@ -79,7 +79,7 @@ class FieldPurger:
     @property
     def is_joining(self) -> bool:
         """Whether the node still waits to learn its cluster's topology."""
-        return bool(self.node.traffic.replicated and self.node.router.coordinator is None)
+        return bool(self.node.traffic.replicated and self.node.cluster is None)
 
     def step(self) -> bool:
         """Purge the hash that is due first; return whether there is more to do. Raises NeedsDisk."""
@@ -137,7 +137,7 @@ class FieldPurger:
         levels = Levels(usual.read_level, usual.write_level, usual.read_timeout_ms, usual.write_timeout_ms,
                         STRICT)
         self.jobs += 1
-        self.node.router.run(Job(self.node.commands[PURGE], [PURGE, key], db, 2, None, levels),
+        self.node.dispatcher.router.run(Job(self.node.commands[PURGE], [PURGE, key], db, 2, None, levels),
                              partial(self.ended, database, key))
 
     def ended(self, database: int, key: bytes, reply: bytes | None, error: str | None) -> None:
@@ -161,7 +161,7 @@ class FieldPurger:
     def coordinates(self, database: int, key: bytes) -> bool:
         if not self.node.traffic.replicated:
             return True
-        roster, level = self.node.router.coordinator.roster, Consistency(self.node.config).write_level
+        roster, level = self.node.cluster.coordinator.roster, Consistency(self.node.config).write_level
         plan = roster.plan_for(stored_key(database, key))
         return bool(roster.preferred(plan, level, as_placed=True) == roster.me)
 
@@ -169,7 +169,7 @@ class FieldPurger:
         """Return a value that changes whenever keys may have got another coordinator."""
         if self.is_joining or not self.node.traffic.replicated:
             return None
-        roster = self.node.router.coordinator.roster
+        roster = self.node.cluster.coordinator.roster
         return roster.since, [roster.is_alive(member) for member in range(len(roster.members))]
 
     def may_have_missed_writes(self) -> bool:
@@ -178,7 +178,7 @@ class FieldPurger:
         has_changed, self.searched_state = state != self.searched_state, state
         if state is None:
             return has_changed
-        coordinator = self.node.router.coordinator
+        coordinator = self.node.cluster.coordinator
         if has_changed:
             self.unfinished = {plan.partition: hlc for plan in coordinator.roster.plans
                                if (hlc := coordinator.logs.oldest_hlc(plan.partition))}

@@ -28,7 +28,7 @@ class Node(replicated.Node):
             self.rig.client.run("ACL", "SETUSER", *line.split())
         host = MemoryHost(self.files, lambda other: (self.number, other) not in self.nodes.cut)
         self.member = LocalMember(self.rig.node, self.whole, host)
-        self.sharing = self.rig.node.user_sharing
+        self.sharing = self.rig.node.others.user_sharing
         self.member.on_document(self.whole.document)
 
 
@@ -39,7 +39,7 @@ class Members(replicated.Replicated):
     late = None
 
     def deliver(self, source, target, frame):
-        if target != self.late or not self[source].rig.node.shared_users:
+        if target != self.late or not self[source].rig.node.others.shared_users:
             super().deliver(source, target, frame)
 
     def restart(self, number, *users, **directives):
@@ -206,7 +206,7 @@ def test_a_shared_level_beyond_a_nodes_own_directive_does_not_block_its_settings
     [], [b"ASK", b"1"], [b"OFFER", b"[true, 1]"], [b"PROPOSE", b"{"], [b"BEGUN", b"[true, {}, {}, null]"],
     [b"BEGUN", b'[true, {"levels bob": [1, ["READ"]]}, {}, [{}, 1, 1]]']])
 def test_a_damaged_message_changes_nothing(members, words):
-    sharing = members[0].rig.node.user_sharing
+    sharing = members[0].rig.node.others.user_sharing
     with pytest.raises(ValueError):
         sharing.receive(1, words)
     assert sharing.state == "no"

@@ -118,7 +118,7 @@ def test_a_slow_connection_from_the_leader_keeps_the_order_of_commits_and_of_eac
     nodes.ask(1, "PUBLISH c d")
     nodes.deliver_late(nodes.lost)
     assert nodes.heard() == [[b"a", b"b", b"c", b"d"]] * 4
-    assert not any(node.rig.node.relay.arrivals.seen or node.rig.node.relay.arrivals.queues for node in nodes)
+    assert not any(node.member.relay.arrivals.seen or node.member.relay.arrivals.queues for node in nodes)
 
 
 def test_a_copy_waits_for_no_bundle_that_the_leader_has_not_sent(nodes):
@@ -137,7 +137,7 @@ def test_no_name_stays_at_a_node_whose_last_subscriber_has_just_left(nodes, numb
     warm_up(nodes, 1)
     nodes.listeners[number].pipeline("UNSUBSCRIBE", "SUNSUBSCRIBE")
     nodes.ask(1, "SELECT 1", ("EVAL", SCRIPT, 1, "n", "a"))
-    assert not any(node.rig.node.relay.arrivals.seen for node in nodes)
+    assert not any(node.member.relay.arrivals.seen for node in nodes)
 
 
 def test_its_keyspace_events_come_along(nodes):

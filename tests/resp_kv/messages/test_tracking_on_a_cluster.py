@@ -194,7 +194,7 @@ def test_a_script_whose_reads_are_unknown_invalidates_everything(nodes):
 
 
 def test_who_has_missed_a_frame_is_told_that_all_has_changed(nodes):
-    client, relay = tracker(nodes, FOLLOWER), nodes[LEADER].rig.node.relay
+    client, relay = tracker(nodes, FOLLOWER), nodes[LEADER].member.relay
     client.run("GET", "k")
     send, relay.send = relay.send, lambda *_: False
     nodes.clients[LEADER].run("SET", "k", "1")

@@ -59,7 +59,7 @@ class Nodes(faulty.FaultyNodes):
         try:
             work(*arguments)
         except Injected as fault:
-            fault.args[0].rig.node.note_fault()
+            fault.args[0].rig.node.others.note_fault()
 
     def call_due(self):
         due = [timer for timer in self.timers if timer[0] <= self.nodes[0].monotonic_ms]

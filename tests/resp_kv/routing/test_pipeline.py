@@ -204,7 +204,7 @@ def test_a_new_line_in_the_middle_of_a_pipeline(nodes):
     client = nodes.clients[0]
     assert client.raw(encode("SET", "a", "1") + encode("GET", "a"), go=False) == b""
     node = nodes[0].rig.node
-    client.connection.use_pipeline(node.new_pipeline(client.connection))
+    client.connection.use_dispatcher(node.dispatcher)
     client.connection.feed(encode("GET", "a"))
     assert parsed(client.output()) == [b"OK", b"1", b"1"]
 

@@ -1,6 +1,5 @@
 """Expired fields are removed in the background: their items go, and listeners hear of it."""
 
-from types import SimpleNamespace
 
 import pytest
 
@@ -222,7 +221,7 @@ def test_only_the_coordinator_schedules_what_is_found_after_an_overflow(tmp_path
 def test_a_node_that_knows_no_topology_yet_waits(rig):
     rig.run("HSETEX", "h", "PX", 1, "FIELDS", 1, "a", 1)
     rig.advance(1)
-    rig.node.use_router(SimpleNamespace(coordinator=None), True)
+    rig.node.traffic.replicated = True
     purger = FieldPurger(rig.node)
     assert (purger.step(), purger.cluster_state(), len(purger.schedule)) == (False, None, 1)
 

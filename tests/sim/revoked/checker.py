@@ -167,5 +167,5 @@ class Checker:
 
 
 def rank_at(node, user):
-    shared = node.front.shared_users
+    shared = node.front.others.shared_users
     return () if shared is None else shared.user_set.live.get(LOGIN + user, NO_ENTRY).rank

@@ -50,7 +50,8 @@ class Operators:
         if self.world.faults.healed:
             return
         self.loop.call_later(self.random.expovariate(1 / CHANGE_MS), self.act)
-        if sharing := [node for node in self.checker.nodes() if node.members and node.front.shared_users]:
+        if sharing := [node for node in self.checker.nodes()
+                       if node.members and node.front.others.shared_users]:
             node = self.random.choice(sharing)
             if self.random.random() < 0.25:
                 self.send(node, [self.world.save], partial(self.checker.saved, node, self.loop.now_us))
@@ -88,14 +89,15 @@ class Operators:
         self.granted[change.user] = kept + given
         for node in self.checker.nodes() if change.revoked else ():
             self.world.visitors.log_in(node, change.revoked[0])
-            has_missed = node.members and node.front.shared_users and node not in change.holders
+            has_missed = node.members and node.front.others.shared_users and node not in change.holders
             if has_missed and may_follow and self.random.random() < 0.5:
                 self.change(node, change.user, ("add", "add", "delete"))
 
     def sweep(self):
         """Make the users equal node by node, as `doctor` advises."""
         self.loop.call_later(self.random.expovariate(1 / SWEEP_MS), self.sweep)
-        if self.world.layout == "directive" and any(node.front.shared_users for node in self.checker.nodes()):
+        if self.world.layout == "directive" and any(
+                node.front.others.shared_users for node in self.checker.nodes()):
             return                         # no node has come with old files before the beginning
         for user in LEAVERS:
             if left := [node for node in self.checker.nodes()

@@ -101,7 +101,8 @@ class RevokedWorld(WithConnections, World):
     def do_all_share(self):
         nodes = self.checker.nodes()
         return not self.changes.left and all(
-            len(node.members) == len(nodes) and node.front.shared_users and not node.front.is_holding_clients
+            len(node.members) == len(nodes) and node.front.others.shared_users
+            and not node.front.is_holding_clients
             for node in nodes)
 
     def revoke_once_more(self):

@@ -8,6 +8,7 @@ import pytest
 
 from resp_kv.config.config import Config
 from resp_kv.config.directives import DIRECTIVES
+from resp_kv.node.other_nodes import OtherNodes
 from resp_kv.shell.processes import record as layout
 from resp_kv.shell.processes.group import ProcessGroup
 from resp_kv.shell.processes.record import Record
@@ -60,7 +61,7 @@ def test_every_live_directive_arrives_unchanged():
 
 def process(record, number, folder):
     """Return a ProcessGroup that has only settings."""
-    node = SimpleNamespace(config=Config(), client_id_base=0, shared_users=None)
+    node = SimpleNamespace(config=Config(), client_id_base=0, others=OtherNodes())
     group = ProcessGroup(Place(record, number, [], folder), node)
     group.users.news = lambda fields: {}
     return group

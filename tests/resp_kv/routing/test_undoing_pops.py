@@ -1,12 +1,10 @@
 """Pops of a spread database are undone by their receipt, or plainly where they have none. Node 0 leads."""
 
-import json
 from contextlib import closing
-from pathlib import Path
 
 import pytest
 
-from cluster.bus.wire import BadFrame, split_frame
+from cluster.bus.wire import BadFrame
 from cluster.placement.keys import stored_key
 from cluster.timing import timers
 from resp_kv.routing.blocking import pop_job
@@ -19,9 +17,12 @@ __all__ = ["nodes"]
 QUEUES = [("RPUSH {t}q a b", "BLPOP {t}q 0", "LRANGE {t}q 0 -1"),
           ("RPUSH {t}q a b", "BLMPOP 0 2 {t}none {t}q RIGHT COUNT 2", "LRANGE {t}q 0 -1"),
           ("ZADD {t}q 1 a 2 b", "BZPOPMIN {t}q 0", "ZRANGE {t}q 0 -1")]
-RECORDING = Path(__file__).parents[2] / "upgrade" / "frames-0.3.0.jsonl"
-FRAMES = [bytes.fromhex(recorded["bytes"]) for recorded in map(json.loads, RECORDING.read_text().splitlines())
-          if recorded["shape"].startswith("P")]
+# A pending pop as release 0.3.0 has sent and stored it. It is undone by `LPUSH list element`.
+OLD_POP = bytes.fromhex(
+    "2a340d0a24310d0a500d0a2436320d0ac25899f65cc085080000000000000000000000000000000000000000000000000000"
+    "0000000000000000000000000000d0070000000000006400000000000d0a2431300d0a3003bf0000046c6973740d0a243832"
+    "0d0a2a350d0a24310d0a300d0a24330d0a3130300d0a24340d0a353030300d0a24310d0a300d0a24310d0a300d0a2a330d0a"
+    "24350d0a4c505553480d0a24340d0a6c6973740d0a24370d0a656c656d656e740d0a0d0a")
 
 
 def record_frames(nodes, is_lost=lambda frame: False):
@@ -185,9 +186,8 @@ def test_damaged_pops_are_refused(nodes):
 
 
 def test_a_pop_that_release_0_3_0_has_stored_is_put_back_and_leaves_its_log(nodes):
-    [held] = [frame for frame in FRAMES if split_frame(frame)[2]["status"] == 0][:1]
     env = nodes[0].coordinator.env
-    PopLog(env.store, env.clock, b"\x40\x04").add(held)
+    PopLog(env.store, env.clock, b"\x40\x04").add(OLD_POP)
     nodes.restart(0)
     nodes.wait_until(lambda: nodes[0].blocked.pending_pops.pops)
     [pop] = nodes[0].blocked.pending_pops.pops.values()

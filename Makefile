@@ -52,7 +52,7 @@ INSTALL := RESP_KV_MODULES=no $(BIN)/python -m pip install -q --disable-pip-vers
 ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
-.PHONY: help help-more build serve cluster test test-ci test-release test-cost test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy $(LINTERS) test-bytecode format docs bench bench-engine demo-autoscale soak fuzz wheels \
+.PHONY: help help-more build serve cluster test test-ci test-release test-cost test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy $(LINTERS) test-bytecode format docs bench demo-autoscale soak fuzz wheels \
 	differential cluster-clients check clean distclean $(LEFT_OVER) \
 	ci-in-turn ci-old-releases ci-this-release ci-mixed-releases ci-failover-and-upgrade ci-simulator
 ifneq ($(FLAGS_NOW),$(shell cat $(FLAGS) 2> /dev/null))
@@ -200,6 +200,7 @@ docs: $(READY)  ## generate the references of commands, directives and metrics, 
 bench: bench-$(or $(NAME),server)  ## run the benchmark NAME=ycsb with ARGS="--help"; benchmarks/README.md has the names
 
 # A name is that of a package in benchmarks/, unless it stands here.
+BENCHMARK_engine := engine.compare
 BENCHMARK_json := documents
 BENCHMARK_follow := cluster.follow
 bench-%: $(READY)
@@ -213,9 +214,6 @@ demo-autoscale: $(READY)  #: a cluster that follows its load for 3 minutes, and 
 soak: $(READY)  #: real nodes under random faults for MINUTES=10, three and then five, with SEED=n again; what was acknowledged must be found
 	$(BIN)/python -m tests.soak --minutes $(or $(MINUTES),10) $(if $(SEED),--seed $(SEED)) $(ARGS)
 	$(BIN)/python -m tests.soak --minutes $(or $(MINUTES),10) $(if $(SEED),--seed $(SEED)) --nodes 5 $(ARGS)
-
-bench-engine: $(READY)
-	@for program in benchmarks/engine/[!_]*.py; do echo "== $$program"; $(BIN)/python $$program || exit 1; done
 
 wheels: $(NEEDED)  #: wheels for the Pythons that are at hand, into dist/; PYTHONS="python3.12 python3.13"
 	@$(BIN)/python -m pip install -q --disable-pip-version-check auditwheel patchelf

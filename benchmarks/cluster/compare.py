@@ -10,7 +10,7 @@ does hits both alike; what is printed are medians over the rounds, ratios those 
     levels      ONE, QUORUM, ALL: the nodes' write-consistency and read-consistency
 
 ROUNDS and N (operations at P=1; deeper pipelines get five times as many) may come from the
-environment: `make bench-cluster ROUNDS=7 N=100000`. The generators are described in cases.py.
+environment: `make bench-cluster ROUNDS=7 N=100000`. The clients are described in cases.py.
 The loads of applications.py also run on Kvrocks with two replicas, where it is installed.
 The rows of benchmarks/families come first, on standalone nodes of their own. Those of
 benchmarks/families/sizes follow, on one node, standalone nodes and a spread database.
@@ -60,7 +60,7 @@ class Sample:
         self.cpu_usec = sum(self.cpu_usec_by_process)
         self.latency_ms = result.latency_ms
         self.generator_share = result.generator_cpu_seconds / result.seconds
-        self.errors, self.misses = result.errors, result.misses
+        self.errors = result.errors
 
 
 def main(arguments=None):
@@ -115,8 +115,8 @@ def compare_sizes(rows, options):
 
 def compare_groups(chosen, options):
     plain = [title for title in chosen if not title.startswith(applications.PREFIX)]
-    with (Load(options.keys) as load, both(options.port, options.directives) as (ours, theirs),
-          contextlib.ExitStack() as running):
+    load = Load(options.keys)
+    with both(options.port, options.directives) as (ours, theirs), contextlib.ExitStack() as running:
         stores = {ours.name: ours, theirs.name: theirs}
         about = describe(options, ours, theirs)
         if any(case.store == "kvrocks" for cases in chosen.values() for case in cases):

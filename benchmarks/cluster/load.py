@@ -1,4 +1,4 @@
-"""One measured run of a case: redis-benchmark as it is, or generator.c, compiled when first needed."""
+"""One measured run of a case: redis-benchmark, or BullMQ."""
 
 import contextlib
 import json
@@ -6,23 +6,14 @@ import os
 import re
 import shutil
 import subprocess
-import tempfile
 import time
 
 from redis import Redis
 
 from benchmarks.cluster.applications import WORKLOADS
 from benchmarks.cluster.cases import CLIENTS, VALUE_BYTES
-from benchmarks.server.load import (
-    PERCENTILES,
-    SMALL_KEYS,
-    expect,
-    generator_cpu,
-    percentiles,
-    value,
-)
+from benchmarks.server.load import expect, generator_cpu, percentiles, value
 
-SOURCE = os.path.join(os.path.dirname(__file__), "generator.c")
 BULLMQ_PROGRAM = os.path.join(os.path.dirname(__file__), "bullmq.mjs")
 BULLMQ_PACKAGE = os.path.join(os.path.dirname(__file__), "../../tests/e2e/node/node_modules/bullmq")
 OPERATIONS_PER_JOB = 10        # BullMQ gets so many times fewer jobs than other loads get operations
@@ -30,29 +21,19 @@ BULLMQ_S_MAX = 600
 
 
 class Result:
-    """operations, seconds, generator_cpu_seconds, errors, misses (None: not known), latency_ms."""
+    """operations, seconds, generator_cpu_seconds, errors, latency_ms."""
 
-    def __init__(self, operations, seconds, generator_cpu_seconds, errors, misses, latency_ms):
+    def __init__(self, operations, seconds, generator_cpu_seconds, errors, latency_ms):
         self.operations, self.seconds = operations, seconds
         self.generator_cpu_seconds, self.latency_ms = generator_cpu_seconds, latency_ms
-        self.errors, self.misses = errors, misses
+        self.errors = errors
 
 
 class Load:
-    """`keys` random keys. In a `with` block: the compiled generator goes at its end."""
+    """`keys` random keys."""
 
     def __init__(self, keys):
-        self.keys, self.seed, self.runs = keys, 0, 0
-        self.directory = tempfile.mkdtemp(prefix="bench-generator-")
-        self.program = os.path.join(self.directory, "generator")
-        subprocess.run([os.environ.get("CC", "cc"), "-O2", "-Wall", "-o", self.program, SOURCE, "-lm"],
-                       check=True)
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *failure):
-        shutil.rmtree(self.directory, ignore_errors=True)
+        self.keys, self.runs = keys, 0
 
     def prepare(self, case, store):
         """Begin a run: write what a load of applications.py expects to find. False: there was nothing."""
@@ -74,9 +55,7 @@ class Load:
         """Raises RuntimeError when the load generator fails; error replies are in the result."""
         if case.tool == "bullmq":
             return self.bullmq(store, max(1, operations // OPERATIONS_PER_JOB))
-        if case.tool in ("plain", "--cluster", "workload"):
-            return self.redis_benchmark(case, store, operations)
-        return self.generator(case, store, operations)
+        return self.redis_benchmark(case, store, operations)
 
     def redis_benchmark(self, case, store, operations):
         # Every node has its own tag in its keys, so a third of the numbers makes as many keys.
@@ -89,8 +68,6 @@ class Load:
             workload = WORKLOADS[case.kind]
             command += ["--dbnum", str(case.database), "-r", str(workload.numbers),
                         *self.worded(workload.command, store).split("|")]
-        elif "|" in case.kind:
-            command += ["-r", str(SMALL_KEYS), *case.kind.split("|")]
         else:
             command += ["-r", str(keys), "-t", case.kind]
         errors, cpu = store.errors(), generator_cpu()
@@ -99,27 +76,12 @@ class Load:
         if done.returncode or not found or float(found[1]) <= 0:
             raise RuntimeError(f"{' '.join(command)}: {done.stdout[-500:]}{done.stderr[-500:]}")
         return Result(operations, operations / float(found[1]), generator_cpu() - cpu,
-                      store.errors() - errors, None, percentiles(done.stdout))
+                      store.errors() - errors, percentiles(done.stdout))
 
     def bullmq(self, store, jobs):
         cpu = generator_cpu()
         found = run_bullmq(store.port, jobs, f"queue{self.runs}")
-        return Result(jobs, found["seconds"], generator_cpu() - cpu, found["failed"], None, {})
-
-    def generator(self, case, store, operations):
-        self.seed += 1
-        routed = case.tool == "routed"
-        command = [self.program, case.mode, "-n", str(operations), "-c", str(CLIENTS),
-                   "-P", str(case.pipeline), "-d", str(VALUE_BYTES), "-r", str(self.keys),
-                   "-s", str(self.seed), *(["-o"] if routed else []),
-                   *map(str, store.ports if routed else store.ports[:1])]
-        done = subprocess.run(command, capture_output=True, input=store.owners() if routed else b"")
-        if done.returncode:
-            raise RuntimeError(f"{' '.join(command)}: {done.stderr.decode()}")
-        found = json.loads(done.stdout)
-        return Result(found["operations"], found["seconds"], found["cpu_seconds"], found["errors"],
-                      found["misses"], {share: found["latency_ms"][f"{share}"]
-                                        for share in PERCENTILES})
+        return Result(jobs, found["seconds"], generator_cpu() - cpu, found["failed"], {})
 
 
 def run_bullmq(port, jobs, queue, database=1):

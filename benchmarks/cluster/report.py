@@ -4,18 +4,11 @@ from benchmarks.cluster.cases import PIPELINES
 from benchmarks.server.compare import latency, median, ratio
 from benchmarks.server.load import PERCENTILES
 
-# (command, what is compared, ours, theirs, the least ratio of rates or the greatest of CPU)
+# (command, ours, theirs, the greatest ratio of CPU)
 GOALS = (
-    ("set", "rate", "resp-kv QUORUM generator", "redis SET + WAIT 1 generator", 1.0),
-    ("set", "rate", "resp-kv QUORUM generator", "redis SET one WAIT 1 generator", 1.3),
-    ("set", "rate", "resp-kv QUORUM routed", "redis SET + WAIT 1 generator", 1.0),
-    ("set", "rate", "resp-kv QUORUM routed", "redis SET one WAIT 1 generator", 1.3),
-    ("set", "cpu_usec", "resp-kv QUORUM", "redis SET", 1.3),
-    ("set", "cpu_usec", "resp-kv QUORUM generator", "redis SET generator", 1.3),
-    ("set", "cpu_usec", "resp-kv QUORUM routed", "redis SET generator", 1.3),
-    ("get", "cpu_usec", "resp-kv QUORUM", "redis GET", 1.5),
-    ("get", "cpu_usec", "resp-kv QUORUM --cluster", "redis GET", 1.1),
-    ("get", "cpu_usec", "resp-kv QUORUM routed", "redis GET generator", 1.1),
+    ("set", "resp-kv QUORUM", "redis SET", 1.3),
+    ("get", "resp-kv QUORUM", "redis GET", 1.5),
+    ("get", "resp-kv QUORUM --cluster", "redis GET", 1.1),
 )
 IDLE_PERCENT_MAX = 2
 WIDTHS = tuple(zip(PERCENTILES, (9, 9, 10)))
@@ -47,8 +40,7 @@ def by_process(found):
 
 def complaint(found):
     errors = sum(sample.errors for sample in found)
-    misses = sum(sample.misses or 0 for sample in found)
-    return (f"  {errors} ERRORS" if errors else "") + (f"  {misses} MISSES" if misses else "")
+    return f"  {errors} ERRORS" if errors else ""
 
 
 def wanted(samples):
@@ -56,21 +48,16 @@ def wanted(samples):
     cases = {(case.kind, case.pipeline, case.name): found for by_case in samples.values()
              for case, found in by_case.items()}
     for pipeline in PIPELINES:
-        for kind, field, mine, other, limit in GOALS:
+        for kind, mine, other, limit in GOALS:
             a, b = cases.get((kind, pipeline, mine)), cases.get((kind, pipeline, other))
             if a and b:
-                yield goal(f"P={pipeline}: {mine} / {other}", field, ratio(a, b, field), limit)
+                value = ratio(a, b, "cpu_usec")
+                yield line(value <= limit, f"CPU at P={pipeline}: {mine} / {other}", value, f"<= {limit}")
 
 
 def idle_goal(share):
     return line(100 * share <= IDLE_PERCENT_MAX, "CPU of the idle cluster, in percent of a core", 100 * share,
                 f"<= {IDLE_PERCENT_MAX}")
-
-
-def goal(what, field, value, limit):
-    if field == "rate":
-        return line(value >= limit, f"throughput at {what}", value, f">= {limit}")
-    return line(value <= limit, f"CPU at {what}", value, f"<= {limit}")
 
 
 def line(is_met, what, value, limit):

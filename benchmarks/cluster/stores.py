@@ -107,10 +107,6 @@ class Cluster(Store):
 class Replicated(Store):
     """A Redis primary and two replicas."""
 
-    def owners(self):
-        """As of a Cluster, for reads: each process has all keys."""
-        return bytes(slot * NODES // SLOTS for slot in range(SLOTS))
-
     def check(self):
         stats = self.servers[0].info("stats")
         if int(stats["sync_full"]) != NODES - 1:

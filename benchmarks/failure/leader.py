@@ -7,11 +7,13 @@ have no time-out and connect again at once, so the pause is the cluster's. A rou
 import time
 from typing import Any
 
+import redis
+
 from benchmarks.failure.failover import HEADING, Failover, Round, line, round_of, summed
 from benchmarks.failure.faults import FAULTS
-from benchmarks.failure.outage import recover
 from tests.e2e.counters import Counters
 from tests.e2e.sentinel.rig import DATABASE, leader_of
+from tests.e2e.server import eventually
 
 OPTIONS = ("--cluster-unknown-outcome", "disconnect",      # the default, which the tests' clusters change
            "--leader-affinity-rate", "0")                  # so that the first replica leads
@@ -24,8 +26,6 @@ def recoveries(cluster: Any, rounds: int) -> list[Failover]:
     print(f"\nINCR through the other nodes while its leader fails\n{HEADING}", flush=True)
     rows = []
     for fault in FAULTS:
-        if fault.name not in GOALS_S:
-            continue
         if fault.needs_network and cluster.network is None:
             print(f"{fault.name}: skipped, since it needs root and network namespaces", flush=True)
             continue
@@ -46,5 +46,16 @@ def one_round(cluster: Any, fault: Any, prefix: str) -> Round:
         time.sleep(AFTER_S)
         are_back = counters.go_on(1, AFTER_S)
     fault.undo(cluster, victim)
-    recover(cluster)
+    cluster.mend()
+    eventually(lambda: all(map(is_quiet, cluster.nodes)))
     return round_of(counters, fault_s, are_back)
+
+
+def is_quiet(node: Any) -> bool:
+    """Return whether the node has no hints to hand over, and nothing to be copied."""
+    try:
+        with node.client() as client:
+            hints = sum(row.get("count", row.get(b"count")) for row in client.execute_command("KV.HINTS"))
+            return not hints and not client.info("cluster").get("repair_partitions_refilling")
+    except redis.RedisError:
+        return False

@@ -91,32 +91,6 @@ def fill(server, keys, value_bytes, batch=500):
     return time.monotonic() - began
 
 
-def read_back(server, keys, value_bytes, batch=500, order=None):
-    """Read all of fill's pairs and compare; returns seconds. Raises RuntimeError at a wrong one."""
-    began = time.monotonic()
-    order = order or range(keys)
-    with server.connect() as sock:
-        for start in range(0, keys, batch):
-            numbers = order[start:start + batch]
-            sock.sendall(b"".join(b"*2\r\n$3\r\nGET\r\n$16\r\n%b\r\n" % key(number)
-                                  for number in numbers))
-            wanted = b"".join(b"$%d\r\n%b\r\n" % (value_bytes, value(number, value_bytes))
-                              for number in numbers)
-            got = receive(sock, len(wanted))
-            if got != wanted:
-                complain(got, numbers, value_bytes)
-    return time.monotonic() - began
-
-
-def complain(got, numbers, value_bytes):
-    """Name the first answer that differs; behind it the stream may be out of step."""
-    size = len(b"$%d\r\n\r\n" % value_bytes) + value_bytes
-    for place, number in enumerate(numbers):
-        answer = got[place * size:(place + 1) * size]
-        if answer != b"$%d\r\n%b\r\n" % (value_bytes, value(number, value_bytes)):
-            raise RuntimeError(f"{key(number)} answered {answer[:80]!r}")
-
-
 def expect(sock, wanted):
     got = receive(sock, len(wanted))
     if got != wanted:

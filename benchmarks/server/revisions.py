@@ -4,7 +4,7 @@
     python -m benchmarks.server.revisions 6ac7c46 --new main --rounds 9
     python -m benchmarks.server.revisions 6ac7c46 --all        # redis-benchmark's default tests, too
     python -m benchmarks.server.revisions 6ac7c46 --cluster    # three nodes each, at QUORUM; CPU of all three
-    python -m benchmarks.server.revisions ../older --new . --near      # built checkouts; see near.py
+    python -m benchmarks.server.revisions ../older --new .     # built checkouts
 
 Each revision is cloned into a folder of its own, compiled there with this interpreter (the first time
 takes minutes; --folder keeps them for the next time) and started as one node. They are loaded in
@@ -23,7 +23,7 @@ from functools import partial
 from pathlib import Path
 
 from benchmarks.cluster.stores import NODES, founded
-from benchmarks.server import compare, near
+from benchmarks.server import compare
 from benchmarks.server.load import fill
 from benchmarks.server.servers import Server, free_port
 
@@ -39,10 +39,7 @@ def main(arguments=None):
     try:
         trees = [Path(revision).resolve() if Path(revision, "setup.py").exists() else tree(folder, revision)
                  for revision in (options.new, options.old)]
-        if options.near is None:
-            run(options, trees)
-        else:
-            run_near(options, trees)
+        run(options, trees)
     finally:
         if not options.folder:
             shutil.rmtree(folder, ignore_errors=True)
@@ -55,9 +52,6 @@ def parse(arguments):
     parser.add_argument("--new", default="HEAD")
     parser.add_argument("--folder", help="where the built revisions are kept; default: nowhere")
     parser.add_argument("--cluster", action="store_true", help="three nodes of each, with three copies")
-    parser.add_argument("--near", nargs="?", const="", metavar="PATTERN",
-                        help="instead, the CPU of three nodes for plain and tracked commands and Pub/Sub, or "
-                             "for the loads that match; it takes no --all, --requests, --keys or --json")
     parser.add_argument("--all", action="store_true", help="redis-benchmark's default tests, too")
     parser.add_argument("--rounds", type=int, default=int(os.environ.get("ROUNDS", 5)))
     parser.add_argument("--requests", type=int, default=int(os.environ.get("N", 100_000)),
@@ -159,13 +153,6 @@ def run(options, trees):
     report(names, samples)
     if options.json:
         compare.append_line(options.json, {"new": names[0], "old": names[1]}, samples)
-
-
-def run_near(options, trees):
-    with served("new", trees[0], CLUSTER_PORTS[0]) as new, served("old", trees[1], CLUSTER_PORTS[1]) as old:
-        for server, path in zip((new, old), trees):
-            check_origin(server, path)
-        near.compare(new, old, options.rounds, options.near)
 
 
 def report(names, samples):

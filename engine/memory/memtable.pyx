@@ -28,7 +28,7 @@ A recent key whose value outgrows its node moves to a larger one, unless a snaps
 to the next key of that size. So a hash that is written and then given a deadline takes its memory once.
 
 Memory per entry beyond key and value: node 20 and its padding, slot 8 / (3/5..3/4), address 6 and its run's
-slack: about 43 bytes, and 64 more with a Write. benchmarks/engine/memtable.py measures it.
+slack: about 43 bytes, and 64 more with a Write.
 docs/decisions/0002-memtable.md says why not a skip list, and why these forms.
 """
 

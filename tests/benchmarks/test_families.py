@@ -1,12 +1,11 @@
-"""The rows of the families do what their names say on a real server, and the goals follow the figures."""
+"""The rows of the families do what their names say on a real server."""
 
 import shutil
 
 import pytest
 import redis
 
-from benchmarks.families.generator import Generator, Result
-from benchmarks.families.report import CLUSTER, REDIS, SINGLE, Sample, goals
+from benchmarks.families.generator import Generator
 from benchmarks.families.rows import ROWS, Row, Situation
 from tests.e2e.two_servers import redis_server
 
@@ -42,20 +41,10 @@ def test_a_row_has_no_errors_or_misses(generator, port, client, row):
     assert result.operations > 0 and (result.first_error, result.misses) == ("", 0)
 
 
-def test_two_operations_take_turns(generator, port, client):
-    result = generator.run("INCR a | INCR b ; INCR c", p=port, c=3, n=100)
-    assert (result.operations, client.mget("a", "b", "c")) == (100, [b"50"] * 3)
-
-
 def test_every_connection_sends_the_greeting_first(generator, port, client):
     generator.run("INCR a", p=port, c=3, n=30, g="SELECT 1")
     with redis.Redis(port=port, db=1) as selected:
         assert (client.get("a"), selected.get("a")) == (None, b"30")
-
-
-def test_a_refused_greeting_ends_the_load(generator, port):
-    with pytest.raises(RuntimeError, match="SELECT 99: -ERR"):
-        generator.run("PING", p=port, n=1, g="SELECT 99")
 
 
 def test_each_operation_runs_once_with_one_key(generator, port, client):
@@ -79,24 +68,3 @@ def test_a_run_ends_when_the_workers_have_every_job(generator, port, client):
 def test_errors_inside_transactions_and_misses_are_counted(generator, port, client):
     result = generator.run("GET none ; MULTI ; SET s x ; INCR s ; EXEC", p=port, n=10)
     assert (result.errors, result.misses) == (10, 10) and result.first_error.startswith("-ERR value is not")
-
-
-def samples_of(cluster_usec, errors=0):
-    return {store: [Sample(Result(1_000_000, 1, errors, "", 0), [usec])]
-            for store, usec in {CLUSTER: cluster_usec, REDIS: 10, SINGLE: 5}.items()}
-
-
-def test_each_goal_is_judged_by_its_own_figure():
-    read, write = Row("read", "", only_reads=True), Row("write", "", cpu_max=2)
-    lines = list(goals({read: samples_of(5), write: samples_of(32)}))
-    assert [(line[:8].strip(), line.split(": ")[1][:4]) for line in lines] == [
-        ("met", "1.26"), ("NOT MET", "3.20"), ("NOT MET", "3.20"), ("met", "1.00")]
-    assert not any(line.startswith("met") for line in goals({read: samples_of(5, errors=1)}))
-
-
-def test_values_have_the_size_of_their_row_and_pipelines_are_timed(generator, port, client):
-    row = Row("large", "SET k <value>", "SET first <value>", keys=1, value_bytes=10_000)
-    generator.set_up(row, port)
-    result = generator.load(row, port, 0.001, 0, 1)
-    assert client.strlen("k") == client.strlen("first") == 10_000
-    assert 0 < result.p50_ms <= result.p99_ms <= 1000 * result.seconds

@@ -1,4 +1,4 @@
-"""The rows at real sizes keep their sizes on a real server, and the benchmark counts and judges rightly."""
+"""The rows at real sizes keep their sizes on a real server, and the benchmark counts rightly."""
 
 import json
 import shutil
@@ -11,20 +11,15 @@ import zstandard
 
 from benchmarks.cluster import compare
 from benchmarks.cluster.stores import Store
-from benchmarks.families import rows as families
-from benchmarks.families.generator import Generator, Result
+from benchmarks.families.generator import Generator
 from benchmarks.families.sizes.measure import check_sizes, run_rounds
-from benchmarks.families.sizes.report import PEERS, Sample, goals, table_lines
+from benchmarks.families.sizes.report import PEERS
 from benchmarks.families.sizes.rows import ROWS, row, strings
 from benchmarks.families.sizes.stores import (
-    BASELINE,
     INSTALLED_REDIS,
     REDIS_PORTS,
-    RESP_KV,
-    SETUPS,
     TREE_PORTS,
     Programs,
-    Side,
     started,
 )
 from benchmarks.server.servers import Server
@@ -32,7 +27,6 @@ from benchmarks.server.servers import redis as redis_command
 from tests.e2e.two_servers import free_port
 
 ROOT = Path(__file__).parents[2]
-APPEND = next(row for row in ROWS if "APPEND" in row.name)
 needs_programs = pytest.mark.skipif(not INSTALLED_REDIS.exists() or shutil.which("cc") is None,
                                     reason="Redis 8.8 (install_servers) or a C compiler is missing")
 
@@ -53,14 +47,6 @@ def client(server):
     with redis.Redis(port=server.port) as client:
         client.flushall()
         yield client
-
-
-def test_every_family_has_a_row():
-    def names(rows):
-        return {row.name.split()[0] for row in rows}
-
-    at_leader = [row for row in families.ROWS if row.situation is families.Situation.AT_LEADER]
-    assert names(ROWS) == names(at_leader) - {"single"}
 
 
 @needs_programs
@@ -86,20 +72,6 @@ def test_texts_differ_and_compress_by_half(generator, server, client):
 
 
 @needs_programs
-@pytest.mark.parametrize("text", ["<text:0>", "<text:2000000>", "<text:5"])
-def test_a_text_without_a_possible_size_is_refused(generator, server, text):
-    with pytest.raises(RuntimeError, match="no size of a text"):
-        generator.run(f"SET a {text}", p=server.port, n=1)
-
-
-@needs_programs
-def test_the_turns_share_the_limit_on_operations(generator, server, client):
-    counting = row("counting", "INCR n", strings(1), operations_max=300)
-    run_rounds(counting, {PEERS[0]: Store("redis", [server])}, generator, 2, 60)
-    assert client.get("n") == b"300"
-
-
-@needs_programs
 @pytest.mark.parametrize(("operation", "complaint"), [
     ("LPUSH s:<key> item", "error replies from redis, one node: -WRONGTYPE"), ("GET none", "empty replies")])
 def test_an_error_or_a_miss_ends_the_benchmark(generator, server, client, operation, complaint):
@@ -122,33 +94,6 @@ def test_a_server_that_has_one_of_the_ports_is_left_alone(server):
     with (pytest.raises(RuntimeError, match=f"port {server.port} is not free"),
           started(Programs(INSTALLED_REDIS), server.port)):
         pass
-
-
-def samples_of(program, *figures):
-    """Take microseconds and KB of one operation for each set-up."""
-    sides = PEERS if program is None else [Side(program, setup) for setup in SETUPS]
-    return {side: [Sample(Result(1000, 1, 0, "", 0), [usec / 1000], kb * 1_000_000)]
-            for side, (usec, kb) in zip(sides, figures, strict=True)}
-
-
-def test_each_set_up_is_judged_beside_its_own_peer():
-    peers = samples_of(None, (10, 1), (20, 3))
-    measured = {APPEND: peers | samples_of(RESP_KV, (10, 3), (20, 6), (40, 9)),
-                ROWS[0]: peers | samples_of(RESP_KV, (16, 0), (120, 0), (90, 0))}
-    assert [(line[:8].strip(), line.split(": ")[1]) for line in goals(measured)] == [
-        ("met", "1.26, wanted <= 1.3"), ("NOT MET", "2.45, wanted <= 2.3"),
-        ("NOT MET", "3.00, wanted <= 2.8"), ("NOT MET", "6.00, wanted <= 5"), ("met", "4.50, wanted <= 5"),
-        ("NOT MET", "3.00, wanted <= 2.5"), ("met", "2.00, wanted <= 2.5"),
-        ("NOT MET", "3.00, wanted <= 2.5")]
-
-
-def test_a_baseline_gets_a_line_of_its_own():
-    samples = (samples_of(None, (10, 1), (20, 3)) | samples_of(RESP_KV, (10, 1), (20, 2), (40, 3))
-               | samples_of(BASELINE, (20, 4), (60, 5), (160, 6)))
-    _, baseline = table_lines(APPEND, samples)
-    assert " ".join(baseline.split()) == (
-        "baseline 2.00 3.00 8.00 | 20.0 60.0 160.0 10.0 20.0 | 4.00 5.00 6.00 1.00 3.00")
-    assert list(goals({APPEND: samples}))[-1].endswith("to Redis 8.00, this tree to the baseline 0.25")
 
 
 @needs_programs

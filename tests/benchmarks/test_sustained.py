@@ -13,12 +13,7 @@ from xml.etree import ElementTree
 import hiredis
 import pytest
 
-from benchmarks.sustained.generator import VALUE_BYTES, Generator, Load, Result
-from benchmarks.sustained.latency import Latency, Percentiles, by_second
-from benchmarks.sustained.measure import Phase, Run
-from benchmarks.sustained.plot import plot
-from benchmarks.sustained.report import report
-from benchmarks.sustained.setups import KVROCKS, ONE, SPREAD
+from benchmarks.sustained.generator import VALUE_BYTES, Generator, Load
 from tests.e2e.two_servers import free_port
 
 ROOT = Path(__file__).parents[2]
@@ -70,13 +65,6 @@ def server(generator):
         afterwards.callback(server.shutdown)
         generator.fill(server.port, LOAD.keys)
         yield server
-
-
-def run(cpu_seconds=1.0, written_bytes=4000, seconds=1.0, problem=""):
-    phase = Phase(Result(2000, seconds, 0.01, 0, 0, int(bool(problem)), problem), cpu_seconds, written_bytes,
-                  1000)
-    latency = Latency.of([1, 2])
-    return Run("1.0", phase, phase, latency, [latency], 2**20, 2**20)
 
 
 @pytest.mark.slow
@@ -152,45 +140,6 @@ def test_writes_that_could_not_be_sent_count_from_when_they_were_due(generator, 
     assert result.first_problem == ""
     last_read = 1998
     assert all(latencies_ms[write] >= 1000 * (last_read - write) / LOAD.rate for write in range(1, 2000, 2))
-
-
-def test_percentiles_are_measured_times():
-    assert Percentiles.of(range(1000, 0, -1)) == (500, 990, 999)
-    assert Percentiles.of([7]) == (7, 7, 7)
-
-
-def test_each_second_has_its_own_reads_also_at_an_odd_rate():
-    seconds = by_second([1, 50, 2, 60, 3, 70], rate=3)
-    assert [(second.overall.p99, second.reads.p99) for second in seconds] == [(50, 2), (70, 3)]
-
-
-def test_goals_follow_the_ratios_to_kvrocks():
-    lines = list(report({KVROCKS: run(), ONE: run(0.8, 6000), SPREAD: run(1.7)}, LOAD))
-    assert "| mixed: CPU, µs a command | 500 | 400 (0.80) | 850 |" in lines
-    assert "| one node | mixed: CPU, µs a command | 0.80 | 0.8 | met |" in lines
-    assert "| one node | both: write amplification | 1.50 | 1.2 | missed |" in lines
-    assert not any(line.startswith("| spread database |") for line in lines)
-
-
-def test_no_goal_is_met_with_wrong_replies_or_without_its_figure():
-    lines = list(report({KVROCKS: run(), ONE: run(0.1, problem="a stale value")}, LOAD))
-    assert not any(line.endswith("| met |") for line in lines)
-    lines = list(report({KVROCKS: run(written_bytes=0), ONE: run(written_bytes=0)}, LOAD))
-    assert "| one node | both: write amplification | nan | 1.2 | not judged |" in lines
-
-
-@pytest.mark.parametrize(("seconds", "is_saturated"), [(1.01, False), (2, True)])
-def test_a_set_up_that_falls_behind_is_named(seconds, is_saturated):
-    assert ("--rate 1000" in "".join(report({ONE: run(seconds=seconds)}, LOAD))) == is_saturated
-
-
-def test_the_plot_has_a_logarithmic_scale_and_a_point_for_each_second():
-    seconds = [Latency.of([ms, ms]) for ms in (0.1, 10, 1000)]
-    picture = ElementTree.fromstring(plot("title", {"one node": seconds}))
-    assert {"one node", "0.1 ms", "1 s", "3 s", "p99 of reads"} <= set(picture.itertext())
-    low, middle, high = (float(point.split(",")[1])
-                         for point in picture.find("{*}polyline").get("points").split())
-    assert low - middle == pytest.approx(middle - high) and low > high
 
 
 @needs_compiler

@@ -1,4 +1,4 @@
-"""The YCSB benchmark sends the loads that it names, notices wrong replies, and judges by both goals."""
+"""The YCSB benchmark sends the loads that it names, and notices wrong replies."""
 
 import contextlib
 import socketserver
@@ -11,11 +11,8 @@ import hiredis
 import pytest
 from redis.crc import key_slot
 
-from benchmarks.sustained.generator import Result
 from benchmarks.ycsb.generator import Generator
-from benchmarks.ycsb.loads import PLAIN, Load, Size
-from benchmarks.ycsb.measure import Figures, Run
-from benchmarks.ycsb.report import report
+from benchmarks.ycsb.loads import Size
 from tests.benchmarks.test_sustained import ROOT, DictServer, bulk, needs_compiler
 from tests.e2e.two_servers import free_port
 
@@ -126,16 +123,6 @@ def test_operations_that_wait_for_a_client_count_from_when_they_were_due(generat
     fill(generator, server)
     result = generator.run(["-n", 500, "-r", 10**9, "-o", generator.latency_file(server), server.port])
     assert max(generator.latencies_ms(server)) == pytest.approx(1000 * result.seconds, abs=0.01)
-
-
-@pytest.mark.parametrize(("problem", "line"), [
-    ("", "| CPU of C | 1.50 | 1.20 | missed | 0.30 | 0.41 | met |"),
-    ("a stale value", "| CPU of C | 1.50 | 1.20 | not judged | 0.30 | 0.41 | not judged |"),
-])
-def test_a_goal_is_judged_beside_kvrocks_and_beside_the_baseline(problem, line):
-    results = [Result(1, 1, 1, 0, 0, 0, problem)]
-    assert line in report([Run(name, "0.4.0", {Load("C", PLAIN): Figures(cpu_us, 1, 1, 1)}, 0, 0, results)
-                           for name, cpu_us in [("kvrocks", 20), ("baseline", 100), ("current", 30)]])
 
 
 @pytest.mark.slow

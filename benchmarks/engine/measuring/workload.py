@@ -6,7 +6,6 @@ Everything comes from a seed.
 """
 
 import random
-from itertools import accumulate
 
 KEY_BYTES = 16
 TEXT_BYTES = 4 << 20
@@ -66,15 +65,3 @@ def missing(count, operations, seed):
     """Keys that are not there, between those that are."""
     draw = random.Random(seed).random
     return (key_of(int(draw() * count)) + b"." for _ in range(operations))
-
-
-def zipf(count, operations, seed, exponent=0.99):
-    """Few keys often, many seldom, as in YCSB; the frequent ones lie scattered."""
-    source = random.Random(seed)
-    weights = list(accumulate((rank + 1) ** -exponent for rank in range(count)))
-    place = Scrambled(count)
-    while operations > 0:
-        share = min(operations, 10_000)
-        for rank in source.choices(range(count), cum_weights=weights, k=share):
-            yield key_of(place(rank))
-        operations -= share

@@ -27,7 +27,7 @@ WHEN_IDLE = $(shell chrt --idle 0 true 2> /dev/null && echo chrt --idle 0 || ech
 FAILOVER := tests/e2e/failover/test_scenarios.py
 UPGRADE := tests/upgrade/test_upgrade.py
 ON_TWO_CORES_EACH := -n $(shell echo $$((($$(nproc) + 1) / 2)))
-BENCHMARKS = $(sort engine follow json $(patsubst benchmarks/%/__main__.py,%,$(wildcard benchmarks/*/__main__.py)))
+BENCHMARKS = $(sort elastic engine follow json $(patsubst benchmarks/%/__main__.py,%,$(wildcard benchmarks/*/__main__.py)))
 LINTERS := ruff types cython-lint cython-style
 SOURCES := $(shell find resp_kv engine cluster -name '*.pyx' -o -name '*.pxd' -o -name '*.h')
 SOURCES += $(filter-out %/__init__.py,$(wildcard $(patsubst %.pxd,%.py,$(filter %.pxd,$(SOURCES)))))
@@ -200,6 +200,7 @@ docs: $(READY)  ## generate the references of commands, directives and metrics, 
 bench: bench-$(or $(NAME),server)  ## run the benchmark NAME=ycsb with ARGS="--help"; benchmarks/README.md has the names
 
 # A name is that of a package in benchmarks/, unless it stands here.
+BENCHMARK_elastic := transfer --resize --alone --gigabytes 1
 BENCHMARK_engine := engine.compare
 BENCHMARK_json := documents
 BENCHMARK_follow := cluster.follow

@@ -12,43 +12,25 @@
     false alarms  how often a member that is well was suspected meanwhile
     noticed       from kill -9 until every other node knows that this one is down
     told          from a new document until every node goes by it
-    join          until that last node has its share, with 100 million keys of 100 bytes for each node
-    rebuild       until all has three copies again after a dead node was removed
-    verify        CPU of one node to hash all that it holds, as it does once after a start
 
-Gossip runs on a virtual clock and a network that takes 1 to 20 ms. The last three are computed, since no such
-data is stored: the real placement says what each node sends and takes in, and the busiest one does so at the
-pace of an idle node; `verify` is what the real scan takes for SAMPLE_KEYS keys, multiplied.
+Gossip runs on a virtual clock and a network that takes 1 to 20 ms.
 """
 
 import argparse
 import gc
-import tempfile
 import time
 import tracemalloc
-from collections import Counter
 from random import Random
 
-from benchmarks.elastic.grow import record_bytes
-from benchmarks.failure.fill import VALUE_BYTES, name_of
-from benchmarks.server.load import value
-from cluster.bus.pace import FULL, RECORD_BYTES
 from cluster.node import plans_of
 from cluster.placement.document import found, from_wire
-from cluster.placement.keys import SLOTS, stored_key
 from cluster.placement.steps import check_follows
-from cluster.repair.anti_entropy import Options as RepairOptions
-from cluster.repair.merkle import LEAVES_OF_SLOT, Summary, leaf_start
-from cluster.topology.changes import following_of, joined, removed
-from engine.engine import Engine
-from resp_kv.shell.storage.store import EngineStore
+from cluster.topology.changes import following_of, joined
 from tests.cluster.gossip_rig import Network, member_of
 
 NODES = (4, 10, 30, 100, 300, 1000)
 PARTITIONS_A_NODE, PARTITIONS_MAX = 32, 16_384
 COPIES = 3
-KEYS_A_NODE, SAMPLE_KEYS = 100_000_000, 300_000
-BYTES_A_SECOND = min(RepairOptions().rate_bytes, FULL * RECORD_BYTES)
 SETTLE_MS, MEASURED_MS, PATIENCE_MS = 2000, 6000, 60_000
 
 
@@ -70,9 +52,9 @@ def main(arguments=None):
     parser.add_argument("--markdown", action="store_true", help="a table for the documentation")
     options = parser.parse_args(arguments)
     gc.disable()               # it would walk the tables of all nodes, a million rows, again and again
-    rows, verify = [], minutes(scan_s_a_key() * KEYS_A_NODE * COPIES)
+    rows = []
     for count in map(int, options.nodes.split(",")):
-        row = measured(count) | {"verify": verify}
+        row = measured(count)
         rows.append(row)
         print("   ".join(f"{name} {value}" for name, value in row.items()), flush=True)
     if options.markdown:
@@ -92,26 +74,15 @@ def measured(count):
     plans = plans_of(document, 0)
     plans_mb = tracemalloc.get_traced_memory()[0] / 1e6
     tracemalloc.stop()
-    partition_s = KEYS_A_NODE * count / partitions * record_bytes() / BYTES_A_SECOND
-    moved = sum(1 for _ in moves_in(wider)) / (partitions * COPIES / count)
+    moved = count_moves(wider) / (partitions * COPIES / count)
     return {"nodes": count, "partitions": partitions, "document": size(len(document.json)),
             "claim": f"{claim_s:.2f} s", "moved": f"{moved:.2f}", "plans": f"{plans_mb:.1f} MB",
-            "adopt": f"{adoption_s(document, plans) * 1000:.0f} ms", **gossip(document),
-            "join": minutes(busiest(wider) * partition_s),
-            "rebuild": minutes(busiest(removed(document, 0)) * partition_s)}
+            "adopt": f"{adoption_s(document, plans) * 1000:.0f} ms", **gossip(document)}
 
 
-def moves_in(document):
-    """(who sends, who receives) of each replica that is to move: who leaves sends, if it lives."""
-    for where, target in zip(document.assignments, document.target):
-        living = [member for member in where.old if member not in document.dead]
-        source = next((member for member in living if member not in target), living[0])
-        yield from ((source, member) for member in target if member not in where.old)
-
-
-def busiest(document):
-    """The most partitions that one node sends and receives."""
-    return max(Counter(member for move in moves_in(document) for member in move).values())
+def count_moves(document):
+    return sum(len(set(target) - set(where.old))
+               for where, target in zip(document.assignments, document.target))
 
 
 def adoption_s(document, plans):
@@ -121,19 +92,6 @@ def adoption_s(document, plans):
     check_follows(newer, document)
     plans_of(newer, 0, document, plans)
     return time.process_time() - began
-
-
-def scan_s_a_key():
-    with tempfile.TemporaryDirectory() as folder, Engine.open(folder) as engine:
-        for number in range(SAMPLE_KEYS):
-            engine.put(stored_key(0, name_of(b"key", number)), value(number, VALUE_BYTES))
-        engine.flush()
-        summary = Summary(0, SLOTS, 0)
-        summary.ranges = [(leaf_start(0), leaf_start(SLOTS * LEAVES_OF_SLOT))]
-        work, began = EngineStore(engine).walk(summary), time.process_time()
-        work.run()
-        work.close()
-        return (time.process_time() - began) / summary.records
 
 
 def partitions_for(count):
@@ -173,10 +131,6 @@ def gossip(document):
 
 def size(count):
     return f"{count:.0f} B" if count < 10_000 else f"{count / 1000:.0f} kB"
-
-
-def minutes(count_s):
-    return f"{count_s / 60:.0f} min"
 
 
 def seconds(ms):

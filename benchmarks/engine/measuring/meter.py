@@ -71,15 +71,3 @@ def directory_bytes(path):
             except FileNotFoundError:
                 pass
     return total
-
-
-def evict(path):
-    """Asks the kernel to forget the pages of all files below `path`."""
-    for folder, _, names in os.walk(path):
-        for name in names:
-            file = os.open(f"{folder}/{name}", os.O_RDONLY)
-            try:
-                os.fsync(file)
-                os.posix_fadvise(file, 0, 0, os.POSIX_FADV_DONTNEED)
-            finally:
-                os.close(file)

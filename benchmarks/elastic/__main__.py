@@ -1,3 +1,0 @@
-from benchmarks.elastic.grow import main
-
-main()

@@ -21,6 +21,7 @@ print(open("/proc/self/cmdline").read().split("\\0")[-4:-1], sys.argv[-2:])
     ("serve|--user|bob|on|>pw|--hz|1|", "serve|--user|***|**|***|--hz|1|"),
     ("serve|--cluster-secret abc|", "serve|--cluster-secret ***|"),
     ("local|--set|requirepass 'a b'|--set|hz 1|", "local|--set|requirepass *****|--set|hz 1|"),
+    ("top|--password|abc|--json|", "top|--password|***|--json|"),
     ("top|--password=abc|--json|", "top|--password=***|--json|"),
     ("serve|--requirepass=a b|--hz=1|", "serve|--requirepass=***|--hz=1|"),
     ("local|--set=requirepass a|", "local|--set=requirepass *|"),
@@ -36,7 +37,3 @@ def test_the_process_hides_it_and_still_knows_it():
     told = subprocess.run([sys.executable, "-c", SHOWS_ITSELF, "x", "--requirepass", "secret"],
                           capture_output=True, text=True, check=True).stdout
     assert told == "['x', '--requirepass', '******'] ['--requirepass', 'secret']\n"
-
-
-def test_the_password_of_a_tool_is_hidden():
-    assert starred(b"top\0--password\0abc\0--json\0") == b"top\0--password\0***\0--json\0"

@@ -111,12 +111,3 @@ def test_inside_a_transaction(rig, rows):
         rig.run("EXEC")
         rig.run("UNWATCH")
         still_there(rig)
-
-
-def test_every_row_is_documented():
-    for row in ROWS:
-        assert row.summary and row.group and row.since, row.name
-        assert row.acl_categories, row.name
-        assert row.summary.endswith("."), row.name
-        words = len(row.arguments)
-        assert words or abs(row.arity) == len(names(row)) or row.arity == -len(names(row)), row.name

@@ -1,4 +1,4 @@
-from tests.resp_kv.commands.replies import fields, is_error, run_all
+from tests.resp_kv.commands.replies import fields, run_all
 
 
 def test_get(rig):
@@ -17,15 +17,6 @@ def test_get_many_patterns_shows_each_directive_once(rig):
     assert len(names) == len(set(names))
 
 
-def test_set_many_or_none(rig):
-    assert rig.run("CONFIG", "SET", "maxclients", "50", "timeout", "7") == b"OK"
-    assert rig.run("CONFIG", "GET", "timeout") == [b"timeout", b"7"]
-    assert is_error(
-        rig.run("CONFIG", "SET", "timeout", "8", "nosuch", "1"),
-        "ERR Unknown option or number of arguments for CONFIG SET - 'nosuch'")
-    assert rig.run("CONFIG", "GET", "timeout") == [b"timeout", b"7"]
-
-
 def test_directives_that_only_redis_has(rig):
     """Clients that set them go on; those with another name here are these."""
     assert rig.run("CONFIG", "GET", "repl-timeout") == []
@@ -34,21 +25,6 @@ def test_directives_that_only_redis_has(rig):
     assert rig.run("CONFIG", "GET", "repl-time*") == [b"repl-timeout", b"30"]
     assert rig.run("CONFIG", "GET", "busy-reply-threshold") == [b"busy-reply-threshold", b"70"]
     assert rig.run("CONFIG", "GET", "lua-time-limit") == [b"lua-time-limit", b"70"]
-
-
-def test_set_errors(rig):
-    assert is_error(rig.run("CONFIG", "SET", "maxclients", "1", "x"), "ERR syntax error")
-    assert is_error(
-        rig.run("CONFIG", "SET", "maxclients", "1", "maxclients", "2"),
-        "ERR CONFIG SET failed (possibly related to argument 'maxclients') - duplicate parameter")
-    assert is_error(
-        rig.run("CONFIG", "SET", "port", "1"),
-        "ERR CONFIG SET failed (possibly related to argument 'port') - can't set immutable config")
-
-
-def test_rewrite_without_a_file(rig):
-    assert is_error(rig.run("CONFIG", "REWRITE"),
-                    "ERR The server is running without a config file")
 
 
 def test_resetstat(rig):

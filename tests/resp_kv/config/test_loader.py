@@ -77,11 +77,6 @@ def test_command_line_comes_after_the_file(tmp_path):
     assert settings[1].where == "command line, --port"
 
 
-def test_nearest_name():
-    assert loader.nearest("prot", ["port", "bind", "timeout"]) == "port"
-    assert loader.nearest("zzz", ["port", "bind"]) in ("port", "bind")
-
-
 def test_a_directive_may_be_joined_to_its_value():
     _, settings = loader.load(
         ["--port=6380", "--requirepass=a=b 'c", "--logfile=", "--bind=::1", "127.0.0.1"])

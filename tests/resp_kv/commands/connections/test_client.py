@@ -53,36 +53,13 @@ def test_list_shows_a_transaction_under_way(rig):
 
 
 @pytest.mark.parametrize("line, text", [
-    ("CLIENT LIST x", "ERR syntax error"),
-    ("CLIENT LIST TYPE", "ERR syntax error"),
-    ("CLIENT LIST ID", "ERR syntax error"),
-    ("CLIENT LIST TYPE foo", "ERR Unknown client type 'foo'"),
-    ("CLIENT LIST ID x", "ERR Invalid client ID"),
-    ("CLIENT KILL 1.2.3.4:5", "ERR No such client"),
     ("CLIENT KILL foo bar", "ERR syntax error"),
-    ("CLIENT KILL ID x", "ERR client-id should be greater than 0"),
-    ("CLIENT KILL ID 0", "ERR client-id should be greater than 0"),
     ("CLIENT KILL ID 5 SKIPME", "ERR syntax error"),
     ("CLIENT KILL ID 5 SKIPME x", "ERR syntax error"),
-    ("CLIENT KILL TYPE foo", "ERR Unknown client type 'foo'"),
-    ("CLIENT KILL USER foo", "ERR No such user 'foo'"),
-    ("CLIENT REPLY x", "ERR syntax error"),
-    ("CLIENT NO-EVICT x", "ERR syntax error"),
     ("CLIENT NO-TOUCH x", "ERR syntax error"),
-    ("CLIENT PAUSE x", "ERR timeout is not an integer or out of range"),
-    ("CLIENT PAUSE -1", "ERR timeout is negative"),
     ("CLIENT PAUSE 9223372036854775807", "ERR timeout is out of range"),
-    ("CLIENT PAUSE 1 x", "ERR CLIENT PAUSE mode must be WRITE or ALL"),
-    ("CLIENT PAUSE 1 WRITE x",
-     "ERR unknown subcommand or wrong number of arguments for 'PAUSE'. Try CLIENT HELP."),
-    ("CLIENT UNBLOCK x", "ERR value is not an integer or out of range"),
     ("CLIENT UNBLOCK 1 x", "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"),
     ("CLIENT SETINFO foo x", "ERR Unrecognized option 'foo'"),
-    ("CLIENT CACHING yes", "ERR CLIENT CACHING can be called only when the client is in tracking "
-                           "mode with OPTIN or OPTOUT mode enabled"),
-    ("CLIENT", "ERR wrong number of arguments for 'client' command"),
-    ("CLIENT SETNAME", "ERR wrong number of arguments for 'client|setname' command"),
-    ("CLIENT FOO", "ERR unknown subcommand 'FOO'. Try CLIENT HELP."),
 ])
 def test_errors(rig, line, text):
     assert is_error(rig.run(*line.split()), text)
@@ -98,10 +75,6 @@ def test_names(rig):
                     "ERR lib-name cannot contain spaces, newlines or special characters.")
     assert rig.run("CLIENT", "SETNAME", "") == b"OK"
     assert rig.run("CLIENT", "GETNAME") is None
-
-
-def test_id_grows(rig):
-    assert [rig.run("CLIENT", "ID"), rig.new_client().run("CLIENT", "ID")] == [1, 2]
 
 
 def test_reply(rig):

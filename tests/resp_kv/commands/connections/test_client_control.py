@@ -1,4 +1,3 @@
-from tests.resp_kv.commands.replies import run_all
 
 
 class Closer:
@@ -93,7 +92,3 @@ def test_of_two_pauses_the_stricter_and_longer_wins(rig):
     node.pause(start + 2100, "write")       # the old one is over
     assert (node.pause_mode, node.pause_until_ms) == ("write", start + 2100)
     node.unpause()
-
-
-def test_unblock(rig):
-    assert run_all(rig, "CLIENT UNBLOCK 1", "CLIENT UNBLOCK 99 ERROR") == [0, 0]

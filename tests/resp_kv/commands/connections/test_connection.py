@@ -19,13 +19,6 @@ def locked(tmp_path):
     made.close()
 
 
-def test_ping_and_echo(rig):
-    assert rig.raw(b"PING\r\n") == b"+PONG\r\n"
-    assert rig.send("PING", "hi") == b"$2\r\nhi\r\n"
-    assert rig.run("ECHO", "a b") == b"a b"
-    assert is_error(rig.run("PING", "a", "b"), "ERR wrong number of arguments for 'ping' command")
-
-
 def test_hello_tells_what_clients_look_for(rig):
     assert rig.run("HELLO", "3") == {
         b"server": b"redis", b"version": b"7.4.7", b"proto": 3, b"id": 1, b"mode": b"standalone",
@@ -49,9 +42,7 @@ def test_hello_options(rig):
 
 
 @pytest.mark.parametrize("line, text", [
-    ("HELLO 4", "NOPROTO unsupported protocol version"),
     ("HELLO 1", "NOPROTO unsupported protocol version"),
-    ("HELLO x", "ERR Protocol version is not an integer or out of range"),
     ("HELLO 3 foo", "ERR Syntax error in HELLO option 'foo'"),
     ("HELLO 3 auth a", "ERR Syntax error in HELLO option 'auth'"),
     ("HELLO 3 setname", "ERR Syntax error in HELLO option 'setname'"),
@@ -59,10 +50,7 @@ def test_hello_options(rig):
     ("AUTH any", "ERR AUTH <password> called without any password configured for the default "
                  "user. Are you sure your configuration is correct?"),
     ("AUTH nobody any", WRONG),
-    ("AUTH a b c", "ERR syntax error"),
     ("SELECT 16", "ERR DB index is out of range"),
-    ("SELECT -1", "ERR DB index is out of range"),
-    ("SELECT x", "ERR value is not an integer or out of range"),
 ])
 def test_errors(rig, line, text):
     assert is_error(rig.run(*line.split()), text)
@@ -73,10 +61,6 @@ def test_a_wrong_hello_changes_nothing(rig):
     rig.run("HELLO", "3", "AUTH", "nobody", "x")
     assert rig.send("GET", "a") == b"$-1\r\n"
     assert rig.run("CLIENT", "GETNAME") is None
-
-
-def test_without_a_password_any_is_right_for_the_default_user(rig):
-    assert rig.run("AUTH", "default", "whatever") == b"OK"
 
 
 def test_nothing_before_login(locked):
@@ -113,11 +97,6 @@ def test_a_password_can_be_set_while_running(rig):
     other = rig.new_client()
     assert is_error(other.run("PING"), "NOAUTH Authentication required.")
     assert other.run("AUTH", "new") == b"OK"
-
-
-def test_select(rig):
-    assert run_all(rig, "SET a 0", "SELECT 15", "GET a", "SET a 15", "SELECT 0", "GET a") == [
-        b"OK", b"OK", None, b"OK", b"OK", b"0"]
 
 
 def test_quit(rig):

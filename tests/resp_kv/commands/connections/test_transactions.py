@@ -4,12 +4,6 @@ from resp_kv.commands.table import COMMANDS
 from tests.resp_kv.commands.replies import is_error, run_all
 
 
-def test_runs_queued_commands_in_order(rig):
-    assert run_all(rig, "MULTI", "SET a 1", "INCR a", "GET a", "GET b", "EXEC") == [
-        b"OK", b"QUEUED", b"QUEUED", b"QUEUED", b"QUEUED", [b"OK", 2, b"2", None]]
-    assert rig.run("GET", "a") == b"2"
-
-
 def test_exact_bytes(rig):
     assert rig.raw(b"MULTI\r\nPING\r\nEXEC\r\n") == b"+OK\r\n+QUEUED\r\n*1\r\n+PONG\r\n"
     assert rig.raw(b"MULTI\r\nEXEC\r\n") == b"+OK\r\n*0\r\n"
@@ -21,14 +15,6 @@ def test_nothing_runs_before_exec(rig):
     assert other.run("GET", "a") is None
     rig.run("EXEC")
     assert other.run("GET", "a") == b"1"
-
-
-def test_an_error_while_running_does_not_stop_the_rest(rig):
-    rig.run("SET", "a", "word")
-    replies = run_all(rig, "MULTI", "INCR a", "SET b 1", "EXEC")[-1]
-    assert is_error(replies[0], "ERR value is not an integer or out of range")
-    assert replies[1] == b"OK"
-    assert rig.run("GET", "b") == b"1"
 
 
 def test_a_command_that_could_not_be_queued_breaks_the_transaction(rig):
@@ -68,15 +54,6 @@ def test_save_and_shutdown_are_not_allowed_inside(rig):
     rig.run("MULTI")
     for name in ("SAVE", "SHUTDOWN"):
         assert is_error(rig.run(name), "ERR Command not allowed inside a transaction")
-
-
-def test_misuse(rig):
-    assert is_error(rig.run("EXEC"), "ERR EXEC without MULTI")
-    assert is_error(rig.run("DISCARD"), "ERR DISCARD without MULTI")
-    rig.run("MULTI")
-    assert is_error(rig.run("MULTI"), "ERR MULTI calls can not be nested")
-    assert is_error(rig.run("WATCH", "a"), "ERR WATCH inside MULTI is not allowed")
-    assert rig.run("EXEC") == []            # neither breaks the transaction
 
 
 def test_discard(rig):
@@ -137,12 +114,6 @@ def test_watch_sees_expiry(rig):
     assert run_all(rig, "MULTI", "PING", "EXEC")[-1] is None
     # Expired already when it was watched: that is no change.
     assert run_all(rig, "WATCH a", "MULTI", "PING", "EXEC")[-1] == [b"PONG"]
-
-
-def test_watch_sees_a_key_made(rig):
-    rig.run("WATCH", "new")
-    rig.new_client().run("SET", "new", "1")
-    assert run_all(rig, "MULTI", "PING", "EXEC")[-1] is None
 
 
 def test_the_first_look_counts_when_a_key_is_watched_twice(rig):

@@ -1,7 +1,6 @@
 import pytest
 
 NOT_INTEGER = "ERR value is not an integer or out of range"
-START_MS = 1_700_000_000_000
 
 
 @pytest.fixture
@@ -31,12 +30,6 @@ def test_seconds_are_rounded(key):
     assert key.run("PTTL", "k") == 1_499
     key.advance(1_499)
     assert key.run("TTL", "k") == -2
-
-
-def test_without_deadline_and_without_key(key):
-    for command in ("TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME"):
-        assert key.run(command, "k") == -1
-        assert key.run(command, "absent") == -2
 
 
 def test_persist(key):

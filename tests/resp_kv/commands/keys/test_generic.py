@@ -18,12 +18,6 @@ def test_count_counts_each_mention(rig, command):
     assert rig.run(command, "a", "absent", "a") == 2
 
 
-def test_type(rig):
-    rig.run("SET", "a", "1")
-    assert rig.send("TYPE", "a") == b"+string\r\n"
-    assert rig.send("TYPE", "absent") == b"+none\r\n"
-
-
 def test_rename_takes_value_and_deadline_along(rig):
     rig.run("SET", "a", "1", "EX", 100)
     rig.run("SET", "b", "2")

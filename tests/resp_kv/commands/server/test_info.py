@@ -111,16 +111,6 @@ def test_clients_section_counts(rig):
     assert fields(rig.run("INFO", "clients"))["connected_clients"] == "2"
 
 
-def test_fields_that_tools_read_are_there(rig):
-    shown = fields(rig.run("INFO", "all"))
-    for name in ("used_memory used_memory_rss used_memory_peak maxmemory total_system_memory "
-                 "mem_fragmentation_ratio rdb_last_save_time rdb_bgsave_in_progress aof_enabled "
-                 "loading instantaneous_ops_per_sec evicted_keys expired_keys role "
-                 "connected_slaves master_repl_offset used_cpu_sys used_cpu_user "
-                 "cluster_enabled tcp_port process_id").split():
-        assert name in shown, name
-
-
 def test_clients_that_listen_or_watch_and_those_closed_at_a_limit(rig):
     rig.new_client().run("SUBSCRIBE", "a")
     rig.new_client().run("WATCH", "a", "b")

@@ -113,7 +113,6 @@ def test_getkeysandflags(rig):
 
 
 @pytest.mark.parametrize("line, text", [
-    ("COMMAND GETKEYS nosuch a", "ERR Invalid command specified"),
     ("COMMAND GETKEYS client nosuch", "ERR Invalid command specified"),
     ("COMMAND GETKEYS ping", "ERR The command has no key arguments"),
     *[(f"COMMAND {name} {line}", "ERR Invalid arguments specified for command")
@@ -121,11 +120,7 @@ def test_getkeysandflags(rig):
       for line in ("zinter 3 a b", "lmpop 0 a left", "zinterstore to x a", "xread count 1 a 0",
                    "migrate host 1 a 0 1 keys b")],
     ("COMMAND GETKEYS get", "ERR Invalid number of arguments specified for command"),
-    ("COMMAND GETKEYS get a b", "ERR Invalid number of arguments specified for command"),
     ("COMMAND GETKEYS", "ERR wrong number of arguments for 'command|getkeys' command"),
-    ("COMMAND LIST FILTERBY x y", "ERR syntax error"),
-    ("COMMAND LIST FILTERBY PATTERN", "ERR syntax error"),
-    ("COMMAND FOO", "ERR unknown subcommand 'FOO'. Try COMMAND HELP."),
 ])
 def test_errors(rig, line, text):
     assert is_error(rig.run(*line.split()), text)

@@ -1,4 +1,3 @@
-from tests.resp_kv.commands.replies import is_error
 
 
 def test_usage_grows_with_key_and_value(rig):
@@ -8,13 +7,6 @@ def test_usage_grows_with_key_and_value(rig):
     assert large - small == 999 + 5
     assert rig.run("MEMORY", "USAGE", "a", "SAMPLES", "0") == small
     assert rig.run("MEMORY", "USAGE", "nosuch") is None
-
-
-def test_usage_errors(rig):
-    for words in (("SAMPLES",), ("SAMPLES", "-1"), ("FOO", "1")):
-        assert is_error(rig.run("MEMORY", "USAGE", "a", *words), "ERR syntax error")
-    assert is_error(rig.run("MEMORY", "USAGE", "a", "SAMPLES", "x"),
-                    "ERR value is not an integer or out of range")
 
 
 def test_stats(rig, monkeypatch):

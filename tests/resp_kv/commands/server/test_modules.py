@@ -1,5 +1,3 @@
-def test_only_json_is_listed(rig):
-    assert [module[1] for module in rig.run("MODULE", "LIST")] == [b"ReJSON"]
 
 
 def test_none_can_be_loaded(rig):

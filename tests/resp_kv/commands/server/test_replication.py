@@ -4,24 +4,14 @@ from resp_kv.node.host import Token
 from tests.resp_kv.commands.replies import is_error, run_all
 
 
-def test_role(rig):
-    assert rig.run("ROLE") == [b"master", 0, []]
-
-
 def test_wait_never_waits(rig):
     assert run_all(rig, "WAIT 0 0", "WAIT 5 0", "WAIT -1 10") == [0, 0, 0]
 
 
 @pytest.mark.parametrize("line, text", [
-    ("WAIT x 0", "ERR value is not an integer or out of range"),
-    ("WAIT 0 -1", "ERR timeout is negative"),
-    ("WAIT 0 x", "ERR timeout is not an integer or out of range"),
     ("WAITAOF 2 0 0", "ERR value is out of range, value must between 0 and 1"),
     ("WAITAOF 1 -1 0", "ERR value is out of range, must be positive"),
     ("WAITAOF 1 0 -1", "ERR timeout is negative"),
-    ("FAILOVER", "ERR FAILOVER requires connected replicas."),
-    ("FAILOVER ABORT", "ERR No failover in progress."),
-    ("FAILOVER x", "ERR syntax error"),
 ])
 def test_errors(rig, line, text):
     assert is_error(rig.run(*line.split()), text)

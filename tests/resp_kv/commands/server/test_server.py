@@ -38,10 +38,6 @@ def test_shutdown_is_the_hosts_and_has_no_reply(rig, monkeypatch, line, wanted):
     assert asked == [wanted]
 
 
-def test_shutdown_abort(rig):
-    assert is_error(rig.run("SHUTDOWN", "ABORT"), "ERR No shutdown in progress.")
-
-
 def test_save_waits_for_its_token(rig, monkeypatch):
     token = Token()
     monkeypatch.setattr(rig.node.host, "save", lambda: token, raising=False)

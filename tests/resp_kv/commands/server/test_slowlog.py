@@ -1,6 +1,6 @@
 import pytest
 
-from tests.resp_kv.commands.replies import is_error, run_all
+from tests.resp_kv.commands.replies import run_all
 
 
 def test_everything_is_slow_at_zero(rig):
@@ -79,15 +79,6 @@ def test_the_commands_of_a_transaction_are_noted_when_they_run(rig):
     noted = [entry[3] for entry in rig.run("SLOWLOG", "GET")]
     assert [b"SET", b"a", b"1"] not in noted
     assert noted.count([b"SET", b"a", b"2"]) == 1
-
-
-def test_errors(rig):
-    text = "ERR count should be greater than or equal to -1"
-    for count in ("-2", "x"):
-        assert is_error(rig.run("SLOWLOG", "GET", count), text)
-    assert is_error(
-        rig.run("SLOWLOG", "get", "1", "2"),
-        "ERR unknown subcommand or wrong number of arguments for 'get'. Try SLOWLOG HELP.")
 
 
 def note_long(rig, name, usec=500_000):

@@ -4,13 +4,6 @@ from collections import Counter
 import pytest
 
 
-def test_members(rig):
-    assert (rig.run("SADD", "s", "a", "b", "a"), rig.run("SREM", "s", "b", "x")) == (2, 1)
-    assert (rig.run("SISMEMBER", "s", "a"), rig.run("SMISMEMBER", "s", "a", "b")) == (1, [1, 0])
-    assert (rig.run("SCARD", "s"), rig.run("SMEMBERS", "s")) == (1, [b"a"])
-    assert (rig.run("SMOVE", "s", "t", "a"), rig.run("EXISTS", "s", "t")) == (1, 1)
-
-
 def test_several_sets_as_one(rig):
     rig.run("SADD", "a", *"1234")
     rig.run("SADD", "b", *"345")

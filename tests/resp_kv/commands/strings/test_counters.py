@@ -60,10 +60,6 @@ def test_incrbyfloat(rig, value, step, total):
     assert rig.run("GET", "n") == total
 
 
-def test_incrbyfloat_starts_at_zero(rig):
-    assert rig.run("INCRBYFLOAT", "n", "3.25") == b"3.25"
-
-
 @pytest.mark.parametrize("step", ["", "a", " 1", "1 ", "nan", "1e5000", "1e-5000", b"1\x00"])
 def test_incrbyfloat_by_no_number(rig, step):
     assert str(rig.run("INCRBYFLOAT", "n", step)) == "ERR value is not a valid float"

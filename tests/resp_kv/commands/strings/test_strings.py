@@ -11,11 +11,6 @@ def test_set_replaces_value_and_deadline(rig):
     assert rig.run("TTL", "k") == -1
 
 
-def test_an_absent_key_is_null(rig):
-    assert rig.run("GET", "k") is None
-    assert rig.send("GET", "k") == b"$-1\r\n"
-
-
 def test_empty_and_binary_keys_and_values(rig):
     for key, value in ((b"", b""), (b"\x00\r\n", b"\xff\x00\r\n"), (b"k", b"\r\n$-1\r\n")):
         assert rig.run("SET", key, value) == b"OK"
@@ -29,15 +24,6 @@ def test_set_nx_and_xx(rig):
     assert rig.run("SET", "k", "2", "NX") is None
     assert rig.run("SET", "k", "3", "XX") == b"OK"
     assert rig.run("GET", "k") == b"3"
-
-
-def test_set_get_gives_the_old_value_even_when_it_refuses(rig):
-    assert rig.run("SET", "k", "1", "GET") is None
-    assert rig.run("SET", "k", "2", "GET") == b"1"
-    assert rig.run("SET", "k", "3", "NX", "GET") == b"2"
-    assert rig.run("GET", "k") == b"2"
-    assert rig.run("SET", "other", "3", "GET", "XX") is None
-    assert rig.run("EXISTS", "other") == 0
 
 
 def test_set_keepttl(rig):

@@ -23,9 +23,7 @@ TESTING := env -u MAKEFLAGS -u ARGS MALLOC_MMAP_THRESHOLD_=4000000 PATH="$$PATH:
 PYTEST := $(TESTING) $(BIN)/pytest
 CI_PYTEST := $(PYTEST) --level ci --durations 15
 WHEN_IDLE = $(shell chrt --idle 0 true 2> /dev/null && echo chrt --idle 0 || echo nice -n 19)
-# Each of these keeps two cores busy with nodes at their default time-outs, so nothing else may compete for those.
-FAILOVER := tests/e2e/failover/test_scenarios.py
-UPGRADE := tests/upgrade/test_upgrade.py
+# A scenario at its full size keeps two cores busy with nodes at their default time-outs, so nothing else may run.
 ON_TWO_CORES_EACH := -n $(shell echo $$((($$(nproc) + 1) / 2)))
 BENCHMARKS = $(sort elastic engine follow json $(patsubst benchmarks/%/__main__.py,%,$(wildcard benchmarks/*/__main__.py)))
 LINTERS := ruff types cython-lint cython-style
@@ -54,7 +52,7 @@ ifeq ($(MAKELEVEL),0)
 endif
 .PHONY: help help-more build serve cluster test test-ci test-release test-cost test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy $(LINTERS) test-bytecode format docs bench demo-autoscale soak fuzz wheels \
 	differential cluster-clients check clean distclean $(LEFT_OVER) \
-	ci-in-turn ci-old-releases ci-this-release ci-mixed-releases ci-failover-and-upgrade ci-simulator
+	ci-in-turn ci-old-release ci-this-release ci-mixed-releases ci-simulator
 ifneq ($(FLAGS_NOW),$(shell cat $(FLAGS) 2> /dev/null))
 .PHONY: $(FLAGS)
 endif
@@ -82,29 +80,26 @@ test: $(READY)  ## linters and the quick tests, in the time of a first build; WO
 test-bytecode:
 	@$(PYTEST) --collect-only --level quick tests > /dev/null || true
 
-test-ci: $(READY)  ## what CI runs after make test: the slow tests, the failover scenarios and the upgrade
-	@$(MAKE) --no-print-directory --keep-going -j 3 ci-in-turn timed-ci-simulator timed-ci-old-releases
+test-ci: $(READY)  ## what CI runs after make test: the slow tests, the simulator and the upgrade
+	@$(MAKE) --no-print-directory --keep-going -j 3 ci-in-turn timed-ci-simulator timed-ci-old-release
 
 # A stage runs even if an earlier one has failed.
 ci-in-turn:
-	@status=0; for stage in ci-this-release ci-mixed-releases ci-failover-and-upgrade; do \
+	@status=0; for stage in ci-this-release ci-mixed-releases; do \
 		$(MAKE) --no-print-directory timed-$$stage || status=$$?; \
 	done; exit $$status
 
 timed-%:
 	@$(MAKE) --no-print-directory $*; status=$$?; echo "== $* took $$SECONDS s"; exit $$status
 
-ci-old-releases:
+ci-old-release:
 	$(BIN)/python -m tests.upgrade.releases > /dev/null
 
 ci-this-release:
-	$(CI_PYTEST) $(SIDE_BY_SIDE) tests --ignore $(FAILOVER) --ignore tests/upgrade --ignore tests/sim
+	$(CI_PYTEST) $(SIDE_BY_SIDE) tests --ignore tests/upgrade --ignore tests/sim
 
-ci-mixed-releases: ci-old-releases
-	$(CI_PYTEST) $(SIDE_BY_SIDE) tests/upgrade --ignore $(UPGRADE)
-
-ci-failover-and-upgrade: ci-old-releases
-	$(CI_PYTEST) $(ON_TWO_CORES_EACH) $(FAILOVER) $(UPGRADE)
+ci-mixed-releases: ci-old-release
+	$(CI_PYTEST) $(SIDE_BY_SIDE) tests/upgrade
 
 # The simulator has a clock of its own, so it can do with the CPU time that the other stages leave idle. One of its
 # tests may then wait for as long as they take. Its output comes in one piece.
@@ -129,13 +124,13 @@ test-e2e: $(READY)  #: real processes and real clients only
 	$(BIN)/pytest $(SIDE_BY_SIDE) tests/e2e
 
 test-failover: $(READY)  #: three nodes at their defaults, while a leader is cut off, behind, empty, busy, dead or slow; ARGS="-k spread"
-	$(BIN)/pytest -vv $(ON_TWO_CORES_EACH) tests/e2e/failover/test_scenarios.py $(ARGS)
+	$(BIN)/pytest -vv $(ON_TWO_CORES_EACH) -m long tests/e2e/failover/test_scenarios.py $(ARGS)
 
 test-faults: $(READY)  #: the same nodes under commands of all kinds, with cut links, failing followers and faults in a row
 	$(BIN)/pytest -vv $(ON_TWO_CORES_EACH) -m long tests/e2e/failover/test_faults.py $(ARGS)
 
-test-upgrade: $(READY)  #: builds earlier releases from the history, and upgrades three nodes of them under load
-	$(BIN)/pytest -s tests/upgrade/test_upgrade.py $(ARGS)
+test-upgrade: $(READY)  #: builds the release before from the history, and upgrades three nodes of it under load
+	$(BIN)/pytest -s -m '' tests/upgrade/test_upgrade.py $(ARGS)
 
 # The libraries come first on the path, so that the compiled modules and the test tools of .venv are reused.
 test-lowest: $(READY) $(LOWEST)/.installed  #: the lowest versions of libraries that pyproject.toml allows

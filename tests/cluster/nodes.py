@@ -7,11 +7,15 @@
 
 Nothing is random and time stands still until `pass_ms`. A connection may be `cut` (sends fail) or
 `held` (frames wait until `let_go`); a node that is `down` is one that all others know to be.
+
+This is the only rig of whole nodes below the simulator. Subclasses add clients (tests/resp_kv/replicated.py)
+and background repair (repair/replicas.py), and keep its network, its timers and its way to end a turn.
 """
 
 import errno
 import random
 from collections import deque
+from math import ceil
 
 from cluster.atomic.task import Levels
 from cluster.environment import Environment
@@ -32,6 +36,7 @@ from tests.cluster.topology import document_of, member_of
 START_MS = 1_700_000_000_000
 DELIVERIES_MAX = 100_000
 SMALL = EngineOptions(memtable_bytes=1 << 20, block_cache_bytes=1 << 20, log_reserve_bytes=0)
+NO_HINTS = Options(hint_bytes_max=0)
 
 
 def refuse_space(operation, path, count):
@@ -63,12 +68,16 @@ class Asked(Sink):
 
 
 class Node(Environment):
+    engine_options = SMALL
+    is_stopped = False
+
     def __init__(self, nodes, number, folder, document):
         self.nodes, self.number, self.monotonic_ms = nodes, number, 1000
         self.random, self.cold, self.commands = random.Random(number), False, {}
         self.open(folder)
-        self.whole = ClusterNode(self, document.members[number], nodes.generation, Options(hint_bytes_max=0),
+        self.whole = ClusterNode(self, document.members[number], nodes.generation, nodes.options,
                                  document=document)
+        self.replica, self.hints, self.repairer = self.whole.replica, self.whole.hints, self.whole.repairer
         self.coordinator, self.locks, self.logs = self.whole.coordinator, self.whole.locks, self.whole.logs
         self.coordinator.remote.executor = self
         self.coordinator.leases.grantor.free_ms = 0
@@ -77,7 +86,7 @@ class Node(Environment):
 
     def open(self, folder):
         self.clock, self.disk = Clock(START_MS), FaultyDisk()
-        self.engine = Engine.open(str(folder), SMALL, disk=self.disk)
+        self.engine = Engine.open(str(folder), self.engine_options, disk=self.disk)
         self.store = EngineStore(self.engine)
 
     def fill_disk(self):
@@ -99,7 +108,7 @@ class Node(Environment):
         return True
 
     def call_later(self, delay_ms, callback):
-        self.nodes.timers.append((self.monotonic_ms + delay_ms, callback))
+        self.nodes.timers.append((self.monotonic_ms + delay_ms, lambda: self.is_stopped or callback()))
 
     def load_soon(self):
         self.cold = True
@@ -115,6 +124,11 @@ class Node(Environment):
         execution_of(self.coordinator, self.locks, keys, run,
                      levels or Levels(QUORUM, QUORUM, 5000, 2000), done, pair_bytes_max=10_000,
                      siblings_max=100).start()
+
+    def tick(self, ms):
+        self.clock.now_ms += ms
+        self.monotonic_ms += ms
+        self.coordinator.tick(self.monotonic_ms)
 
     def end_turn(self):
         if self.cold:
@@ -132,22 +146,24 @@ class Nodes:
 
     node_class = Node
 
-    def __init__(self, folder, count, replicas=None, dcs=None, generation=2):
+    def __init__(self, folder, count, replicas=None, dcs=None, generation=2, options=NO_HINTS,
+                 servers=None):
         self.queue, self.held, self.cut, self.holding = deque(), deque(), set(), set()
         dcs = dcs or ["dc1"] * count
         places = list(range(count) if replicas is None else replicas)
-        self.document = document_of([member_of(number, dcs[number]) for number in range(count)],
-                                    places if isinstance(places[0], list) else [places])
-        self.generation = generation
+        members = [member_of(number, dcs[number], server=f"server{server}")
+                   for number, server in enumerate(servers or range(count))]
+        self.document = document_of(members, places if isinstance(places[0], list) else [places])
+        self.generation, self.options = generation, options
+        self.delivered, self.asked_for_document, self.timers = [], [], []
         self.nodes = [self.node_class(self, number, folder / str(number), self.document)
                       for number in range(count)]
-        self.delivered, self.asked_for_document, self.timers = [], [], []
 
     def __getitem__(self, number):
         return self.nodes[number]
 
     def __iter__(self):
-        return iter(self.nodes)
+        return iter([node for node in self.nodes if not node.is_stopped])
 
     def close(self):
         for node in self.nodes:
@@ -165,15 +181,23 @@ class Nodes:
     def run(self):
         """Deliver, and let logs be written, until nothing is left to do."""
         for _ in range(DELIVERIES_MAX):
-            for node in self.nodes:
-                node.end_turn()
-            if not self.queue and not any(node.cold or node.engine.dirty() for node in self.nodes):
+            if not self.step():
                 return self
-            if self.queue:
-                source, target, link, frame = self.queue.popleft()
-                self.delivered.append((source, target, frame[8:9].decode()))
-                self.deliver(source, target, frame)
         raise AssertionError("it never ends")
+
+    def step(self):
+        """End the turn of each node, and deliver one frame. Return False if there was nothing left to do."""
+        for node in self:
+            node.end_turn()
+        if not self.queue:
+            return any(node.cold or node.engine.dirty() for node in self)
+        source, target, _, frame = self.next_frame()
+        self.delivered.append((source, target, frame[8:9].decode()))
+        self.deliver(source, target, frame)
+        return True
+
+    def next_frame(self):
+        return self.queue.popleft()
 
     def deliver(self, source, target, frame):
         self.nodes[target].coordinator.receive_bytes(source, source, frame)
@@ -209,16 +233,20 @@ class Nodes:
                 node.coordinator.set_alive(number, True)
 
     def pass_ms(self, ms):
-        for node in self.nodes:
-            node.clock.now_ms += ms
-            node.monotonic_ms += ms
-            node.coordinator.tick(node.monotonic_ms)
+        for node in self:
+            node.tick(ms)
         self.call_due()
         return self.run()
 
+    def wait_for_timers(self):
+        """Run, and let time pass until no timer is left."""
+        self.run()
+        while self.timers:
+            self.pass_ms(max(0, ceil(min(at_ms for at_ms, _ in self.timers)) - next(iter(self)).monotonic_ms))
+
     def call_due(self):
         """Whether any timers were."""
-        due = [timer for timer in self.timers if timer[0] <= self.nodes[0].monotonic_ms]
+        due = [timer for timer in self.timers if timer[0] <= next(iter(self)).monotonic_ms]
         self.timers = [timer for timer in self.timers if timer not in due]
         for _, callback in due:
             callback()
@@ -227,12 +255,12 @@ class Nodes:
     # -- requests -----------------------------------------------------------------------------
 
     def write(self, number, key, value=b"", *, tombstone=False, level=QUORUM, timeout_ms=2000,
-              deadline_ms=0, run=True, behind=None):
+              deadline_ms=0, flags=0, run=True, behind=None):
         """`behind`: an earlier write of the key in the same pipeline."""
         asked = Asked()
         asked.follows_id = behind.write_id if behind else 0
         self.nodes[number].coordinator.write(stored_key(0, key), value, deadline_ms, tombstone, level,
-                                             timeout_ms, 0, asked)
+                                             timeout_ms, flags, asked)
         return self.after(asked, run)
 
     def read(self, number, key, *, level=QUORUM, timeout_ms=5000, run=True):

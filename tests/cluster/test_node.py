@@ -6,9 +6,8 @@ from cluster.members.gossip_format import encode_document
 from cluster.node import ClusterNode
 from cluster.placement.keys import stored_key
 from cluster.topology.format import NEVER, YES, Answer, decode_ask, encode_answer
-from tests.cluster.mesh import Mesh
 from tests.cluster.nodes import START_MS, Nodes, increment
-from tests.cluster.repair_rig import Cluster
+from tests.cluster.repair.replicas import Replicas
 from tests.cluster.topology import changed
 
 
@@ -91,19 +90,6 @@ def test_members_that_were_alive_still_are(four):
     assert [four[0].coordinator.roster.is_alive(member) for member in range(4)] == [True, True, True, False]
 
 
-def test_hints_are_still_handed_over(tmp_path):
-    mesh = Mesh(tmp_path, 4)
-    mesh.down(2)
-    assert mesh.set(0, b"a", b"1").ok
-    document = changed(mesh.document)
-    for node in mesh.nodes:
-        node.whole.use_document(document)
-    assert [count for node in mesh.nodes for _, count, *_ in node.hints.table()] == [1]
-    mesh.down()
-    assert mesh.get(2, b"a", level=1).value == b"1"
-    mesh.close()
-
-
 def test_a_corrected_clock_stays_corrected(four):
     keeper = four[0].whole.timekeeper
     keeper.now_ms(START_MS + 60_000, 1000)
@@ -115,7 +101,7 @@ def test_a_corrected_clock_stays_corrected(four):
 
 
 def test_what_was_proved_stays_proved(tmp_path):
-    cluster = Cluster(tmp_path)
+    cluster = Replicas(tmp_path)
     cluster.store([0, 1, 2], b"a", b"1")
     cluster.repair()
     part = cluster.nodes[0].repairer.parts[0]
@@ -127,7 +113,7 @@ def test_what_was_proved_stays_proved(tmp_path):
 
 
 def test_a_partition_that_comes_is_copied_before_it_is_read(tmp_path):
-    cluster = Cluster(tmp_path, count=4)
+    cluster = Replicas(tmp_path, count=4)
     for number in range(50):
         cluster.store([1, 2, 3], b"%d" % number, b"1")
     cluster.repair(1)

@@ -57,8 +57,6 @@ class Pending:
 
 
 class Node(replicated.Node):
-    is_stopped = False
-
     def __init__(self, *arguments):
         super().__init__(*arguments)
         self.whole.repairer.questions.answer_ms = 2000     # a lost frame delays a repair by so long
@@ -68,9 +66,6 @@ class Node(replicated.Node):
         if self.number in self.nodes.wiped:
             self.store.has_room()
             note_lost_disk(self.store, self.clock)
-
-    def call_later(self, delay_ms, callback):
-        super().call_later(delay_ms, lambda: self.is_stopped or callback())
 
 
 class FaultyNodes(Replicated):

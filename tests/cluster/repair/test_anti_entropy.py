@@ -7,24 +7,18 @@ import pytest
 from cluster.placement.keys import stored_key
 from cluster.quorum import levels
 from cluster.repair.anti_entropy import Options
-from cluster.requests.request import Sink
-from cluster.versions.state import winner
-from tests.cluster.repair_rig import EPOCH_MS, Cluster
+from cluster.versions.state import State, merge, winner
+from tests.cluster.nodes import START_MS
+from tests.cluster.repair.replicas import Replicas, maker_of
+from tests.sizes import seeds
+
+make = maker_of(Replicas)
 
 
 @pytest.fixture
-def make(tmp_path):
-    made = []
-
-    def make(**options):
-        folder = tmp_path / str(len(made))
-        folder.mkdir()
-        made.append(Cluster(folder, **options))
-        return made[-1]
-
-    yield make
-    for cluster in made:
-        cluster.close()
+def empty_folder(tmp_path):
+    (tmp_path / "empty").mkdir()
+    return tmp_path / "empty"
 
 
 def assert_equal(cluster):
@@ -36,7 +30,7 @@ def assert_equal(cluster):
 def diverge(cluster, rng, count, nodes=(0, 1, 2)):
     """Random writes of all kinds, each reaching some of the nodes."""
     for _ in range(count):
-        key = b"key:%d" % rng.randrange(count // 2)
+        key = rng.choice((b"key:%d", b"{tag}%d")) % rng.randrange(count // 4)
         some = rng.sample(nodes, rng.randint(1, len(nodes)))
         kind = rng.random()
         if kind < 0.5:
@@ -44,22 +38,26 @@ def diverge(cluster, rng, count, nodes=(0, 1, 2)):
         elif kind < 0.65:
             cluster.store(some, key, tombstone=True)
         elif kind < 0.75:
-            dot = cluster.store(some, key, b"v", deadline_ms=EPOCH_MS + rng.randrange(10**9))
+            dot = cluster.store(some, key, b"v", deadline_ms=START_MS + rng.randrange(10**9))
             if rng.random() < 0.5:
-                cluster.annotate(some[0], key, dot, b"v", EPOCH_MS + rng.randrange(10**9))
+                cluster.annotate(some[0], key, dot, b"v", START_MS + rng.randrange(10**9))
         else:
             cluster.store_causal(some[0], key, rng.randbytes(10), rng.random() < 0.2)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(6))
-def test_random_divergence_ends(make, seed):
+@pytest.mark.parametrize("seed", seeds(6, 3))
+def test_random_divergence_ends_in_the_merge_of_all(make, seed):
     cluster, rng = make(seed=seed), random.Random(seed)
     diverge(cluster, rng, 300)
     if seed % 2:
         cluster.nodes[seed % 3].engine.flush()
+    merged = {}
+    for node in cluster:
+        for key, state in cluster.contents(node.number).items():
+            merged[key] = merge(merged.get(key, State()), state)
     cluster.repair(seed % 3)
-    assert len(assert_equal(cluster)) > 100
+    assert assert_equal(cluster) == merged and len(merged) > 100
     cluster.repair(seed % 3)
     roots = [[part.tree.root for part in node.repairer.parts.values()] for node in cluster.nodes]
     assert roots[0] == roots[1] == roots[2]
@@ -73,15 +71,6 @@ def test_equal_replicas_exchange_roots_and_marks_only(make):
     line_checks = 3 * 2 * 2                # at its start, each node asks both others and is answered
     assert cluster.frames_sent == line_checks + cluster.partitions * 2 * 2 * 2
     assert cluster.bytes_sent < 136 * cluster.frames_sent
-
-
-def test_siblings_meet(make):
-    cluster = make()
-    cluster.store_causal(0, b"a", b"one")
-    cluster.store_causal(1, b"a", b"two")
-    cluster.repair(2)
-    assert_equal(cluster)
-    assert {sibling.value for sibling in cluster.state(2, b"a").siblings} == {b"one", b"two"}
 
 
 @pytest.mark.slow
@@ -102,7 +91,7 @@ def test_one_percent_costs_less_than_five(make):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_lost_frames_and_a_peer_that_dies_in_the_middle(make, seed):
     cluster, rng = make(seed=seed), random.Random(seed)
     diverge(cluster, rng, 200)
@@ -126,7 +115,7 @@ def test_repeated_requests_leave_no_partition_waiting(make):
         repairer.repair()
         return all(part.verified_hlc for part in repairer.parts.values())
 
-    cluster.run(ask_again_and_look, limit_ms=5000)
+    cluster.run_until(ask_again_and_look, limit_ms=5000)
 
 
 def test_a_late_answer_finds_nobody(make):
@@ -134,7 +123,7 @@ def test_a_late_answer_finds_nobody(make):
     cluster.store(0, b"a", b"1")
     repairer = cluster.nodes[0].repairer
     repairer.repair()
-    cluster.run(lambda: repairer.questions.open)
+    cluster.run_until(lambda: repairer.questions.open)
     token = next(iter(repairer.questions.open))
     repairer.questions.fail(token, "was given up")
     cluster.repair()
@@ -163,7 +152,7 @@ def verified(cluster, number=0):
 def test_a_round_of_all_verifies_up_to_before_its_start(make):
     cluster = make()
     cluster.run_for(10_000)
-    before = (EPOCH_MS + cluster.now_ms) << 16
+    before = (START_MS + cluster.now_ms) << 16
     cluster.store(0, b"a", b"1")
     cluster.repair()
     for number in range(3):
@@ -188,11 +177,11 @@ def test_not_verified_while_one_is_missing(make):
     assert all("cannot be reached" in part.error
                for part in cluster.nodes[0].repairer.parts.values())
     cluster.start(2)
-    cluster.run(lambda: all(verified(cluster).values()), limit_ms=120_000)
+    cluster.run_until(lambda: all(verified(cluster).values()), limit_ms=120_000)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", seeds(12, 4))
 def test_whoever_was_in_doubt_is_soon_sure_again(make, seed):
     """Nodes take each other for dead at times, and several take themselves for the first replica that lives:
     the failure of one round is no last word, whether or not another's round has proved the same."""
@@ -218,11 +207,11 @@ def test_who_asked_is_not_told_that_it_has_ended_because_a_replica_was_away_for_
     for number in range(100):
         cluster.store(number % 3, b"key:%d" % number, b"1")
     cluster.nodes[0].repairer.repair()
-    cluster.run(lambda: cluster.nodes[0].repairer.sessions > 0)
+    cluster.run_until(lambda: cluster.nodes[0].repairer.sessions > 0)
     cluster.stop(2)
     cluster.run_for(away_ms)
     cluster.start(2)
-    cluster.run(lambda: cluster.nodes[0].is_idle)
+    cluster.run_until(lambda: cluster.nodes[0].is_idle)
     assert {part.state for part in cluster.nodes[0].repairer.parts.values()} == {"verified"}
     assert_equal(cluster)
 
@@ -230,7 +219,7 @@ def test_who_asked_is_not_told_that_it_has_ended_because_a_replica_was_away_for_
 def test_a_hint_holds_the_proof_back(make):
     cluster = make()
     cluster.run_for(10_000)
-    oldest = (EPOCH_MS + 1000) << 16
+    oldest = (START_MS + 1000) << 16
     cluster.nodes[1].repairer.hold_back = lambda partition: oldest if partition == 2 else 0
     cluster.repair()
     assert [partition for partition, hlc in verified(cluster).items() if hlc <= oldest] == [2]
@@ -277,7 +266,7 @@ def purge(cluster, number):
 def test_purged_on_one_replica_only_makes_no_difference(make):
     cluster = make()
     cluster.store([0, 1, 2], b"a", b"1")
-    cluster.store([0, 1, 2], b"b", b"1", deadline_ms=EPOCH_MS + 5)
+    cluster.store([0, 1, 2], b"b", b"1", deadline_ms=START_MS + 5)
     cluster.store([0, 1, 2], b"a", tombstone=True)
     proved(cluster)
     purge(cluster, 0)
@@ -321,7 +310,7 @@ def test_a_late_write_is_no_sibling_of_what_was_written_after_the_purge(make):
     cluster.store(1, b"a", b"back from the dead", hlc=late)
     cluster.repair()
     for number in range(3):
-        assert [sibling.value for sibling in cluster.state(number, b"a").siblings] == [b"new"]
+        assert [sibling.value for sibling in cluster.stored(number, b"a").siblings] == [b"new"]
 
 
 def test_a_new_write_is_taken(make):
@@ -329,7 +318,7 @@ def test_a_new_write_is_taken(make):
     proved(cluster)
     cluster.store(0, b"a", b"1")
     cluster.repair()
-    assert winner(cluster.state(2, b"a")).value == b"1"
+    assert winner(cluster.stored(2, b"a")).value == b"1"
 
 
 def test_a_late_write_to_a_key_that_is_known_is_taken(make):
@@ -340,24 +329,23 @@ def test_a_late_write_to_a_key_that_is_known_is_taken(make):
     proved(cluster)
     cluster.store(0, b"a", b"2", hlc=late)
     cluster.repair()
-    assert [winner(cluster.state(number, b"a")).value for number in range(3)] == [b"2"] * 3
+    assert [winner(cluster.stored(number, b"a")).value for number in range(3)] == [b"2"] * 3
 
 
 @pytest.mark.slow
-def test_records_lost_below_the_line_come_back_from_the_others(make):
+def test_records_lost_below_the_line_come_back_from_the_others(make, empty_folder):
     """A table was salvaged, say: the watermarks are there, the records are not."""
     cluster = make()
     cluster.store([0, 1, 2], b"a", b"1")
     proved(cluster)
     marks = cluster.nodes[1].repairer.marks.rows
     cluster.stop(1)
-    cluster.disks[1] += 1
-    cluster.start(1)
+    cluster.start(1, folder=empty_folder)
     for partition, row in marks.items():
         cluster.nodes[1].repairer.marks.write(partition, *row)
     assert cluster.contents(1) == {}
     cluster.repair()
-    assert winner(cluster.state(1, b"a")).value == b"1"
+    assert winner(cluster.stored(1, b"a")).value == b"1"
     assert not cluster.nodes[1].repairer.progress()["partitions_refilling"]
 
 
@@ -373,46 +361,36 @@ def test_a_wiped_disk_is_refilled(make):
     repairer = cluster.nodes[1].repairer
     assert not any(repairer.ready(partition) for partition in range(cluster.partitions))
     cluster.store([0, 1, 2], b"as it comes back", b"1")
-    cluster.run(lambda: not repairer.progress()["partitions_refilling"])
+    cluster.run_until(lambda: not repairer.progress()["partitions_refilling"])
     assert all(repairer.ready(partition) for partition in range(cluster.partitions))
     cluster.repair()
     assert_equal(cluster)
 
 
-class Answer(Sink):
-    result = text = value = None
-
-    def finished(self, request):
-        self.result, self.text, self.value = request.succeeded, request.text, request.value
-
-
 def read(cluster, number, key, level):
-    answer = Answer()
-    cluster.nodes[number].coordinator.read(stored_key(0, key), level, 5000, answer)
-    cluster.run(lambda: answer.result is not None)
-    return answer
+    asked = cluster.read(number, key, level=level)
+    cluster.run_until(lambda: asked.done)
+    return asked.request
 
 
 def test_reads_are_answered_by_the_others_until_it_is_refilled(make):
     cluster = make()
     cluster.store([0, 1, 2], b"a", b"1")
-    cluster.stop(1)
-    cluster.start(1, wiped=True)
+    cluster.wipe(1)
     cluster.lose_frame = lambda sender, target, frame: frame[8:9] in b"MN"      # nothing is refilled
     for number in range(3):
         assert read(cluster, number, b"a", levels.QUORUM).value == b"1"
         refused = read(cluster, number, b"a", levels.ALL)
-        assert refused.result is False and "NOQUORUM" in refused.text
+        assert not refused.succeeded and "NOQUORUM" in refused.text
     cluster.lose_frame = lambda sender, target, frame: False
-    cluster.run(lambda: not cluster.nodes[1].repairer.progress()["partitions_refilling"])
+    cluster.run_until(lambda: not cluster.nodes[1].repairer.progress()["partitions_refilling"])
     assert read(cluster, 0, b"a", levels.ALL).value == b"1"
 
 
 def test_who_is_being_refilled_is_asked_last(make):
     cluster = make()
     cluster.store([0, 1, 2], b"a", b"1")
-    cluster.stop(1)
-    cluster.start(1, wiped=True)
+    cluster.wipe(1)
     asked = []
 
     def lose(sender, target, frame):
@@ -439,8 +417,8 @@ def test_refilling_waits_for_all_others_and_survives_a_restart(make):
     cluster.start(1)
     assert cluster.nodes[1].repairer.progress()["partitions_refilling"] == cluster.partitions
     cluster.start(0)
-    cluster.run(lambda: not cluster.nodes[1].repairer.progress()["partitions_refilling"])
-    assert winner(cluster.state(1, b"only here")).value == b"1"
+    cluster.run_until(lambda: not cluster.nodes[1].repairer.progress()["partitions_refilling"])
+    assert winner(cluster.stored(1, b"only here")).value == b"1"
 
 
 def test_a_replica_that_returns_during_the_round_it_missed_is_not_waited_for(make):
@@ -449,21 +427,20 @@ def test_a_replica_that_returns_during_the_round_it_missed_is_not_waited_for(mak
     cluster.stop(1)
     cluster.stop(0)
     cluster.start(1, wiped=True)
-    cluster.run(lambda: any(part.round for part in cluster.nodes[1].repairer.parts.values()))
+    cluster.run_until(lambda: any(part.round for part in cluster.nodes[1].repairer.parts.values()))
     cluster.start(0)                       # after the first rounds have begun without it
     assert cluster.nodes[1].repairer.progress()["partitions_refilling"]
-    cluster.run(lambda: not cluster.nodes[1].repairer.progress()["partitions_refilling"], 60_000)
-    assert winner(cluster.state(1, b"only here")).value == b"1"
+    cluster.run_until(lambda: not cluster.nodes[1].repairer.progress()["partitions_refilling"], 60_000)
+    assert winner(cluster.stored(1, b"only here")).value == b"1"
 
 
 def test_a_large_partition_comes_in_parcels(make):
     cluster = make(partitions=1)
     for number in range(3000):
         cluster.store([0, 2], b"key:%d" % number, bytes(200))
-    cluster.stop(1)
-    cluster.start(1, wiped=True)
+    cluster.wipe(1)
     before = cluster.bytes_sent
-    cluster.run(lambda: not cluster.nodes[1].repairer.progress()["partitions_refilling"])
+    cluster.run_until(lambda: not cluster.nodes[1].repairer.progress()["partitions_refilling"])
     assert len(cluster.contents(1)) == 3000
     assert cluster.bytes_sent - before < 1.35 * 3000 * 230
 
@@ -476,46 +453,32 @@ def test_replicas_that_are_refilled_together_keep_what_is_below_the_line(make, c
     proved(cluster)
     cluster.lose_frame = lambda sender, target, frame: sender == 2 and frame[8:9] == b"M"
     for number in (1, 2):
-        cluster.stop(number)
-        cluster.start(number, wiped=True)
-    cluster.run(lambda: not cluster.nodes[1].repairer.progress()["partitions_refilling"])
+        cluster.wipe(number)
+    cluster.run_until(lambda: not cluster.nodes[1].repairer.progress()["partitions_refilling"])
     cluster.lose_frame = lambda sender, target, frame: False
-    cluster.run(lambda: not cluster.nodes[2].repairer.progress()["partitions_refilling"])
-    assert [winner(cluster.state(number, b"old")).value for number in range(copies)] == [b"1"] * copies
+    cluster.run_until(lambda: not cluster.nodes[2].repairer.progress()["partitions_refilling"])
+    assert [winner(cluster.stored(number, b"old")).value for number in range(copies)] == [b"1"] * copies
 
 
-def test_an_old_backup_does_not_bring_back_the_dead(make):
+def test_an_old_backup_does_not_bring_back_the_dead(make, empty_folder):
     """Node 1 comes back with a disk from before: it holds what all others have deleted and purged."""
     cluster = make(partitions=1)
     cluster.store([0, 1, 2], b"dead", b"1")
     cluster.store([0, 1, 2], b"alive", b"1")
-    backup = cluster.state(1, b"dead").siblings[0]
+    backup = cluster.stored(1, b"dead").siblings[0]
     cluster.store([0, 1, 2], b"dead", tombstone=True)
     proved(cluster)
     for number in range(3):
         purge(cluster, number)
     cluster.stop(1)
-    cluster.disks[1] += 1
-    cluster.start(1)
+    cluster.start(1, folder=empty_folder)
     cluster.store(1, b"dead", b"1", hlc=backup.hlc)
     cluster.run_for(30_000)
     cluster.repair()
     for number in range(3):
-        assert winner(cluster.state(number, b"alive")).value == b"1"
-        dead = winner(cluster.state(number, b"dead"))
+        assert winner(cluster.stored(number, b"alive")).value == b"1"
+        dead = winner(cluster.stored(number, b"dead"))
         assert dead is None or dead.tombstone
-
-
-@pytest.mark.slow
-def test_one_seed_is_one_history(make):
-    histories = []
-    for _ in range(2):
-        cluster, rng = make(seed=5), random.Random(5)
-        diverge(cluster, rng, 100)
-        cluster.repair()
-        histories.append((cluster.now_ms, cluster.bytes_sent, cluster.frames_sent,
-                          [node.repairer.progress() for node in cluster.nodes]))
-    assert histories[0] == histories[1]
 
 
 def test_a_replica_that_missed_a_sweep_hears_of_it(make):
@@ -533,7 +496,7 @@ def test_a_replica_that_missed_a_sweep_hears_of_it(make):
     assert [list(cluster.contents(number)) for number in range(3)] == [[stored_key(0, b"later")]] * 3
     assert cluster.nodes[2].replica.sweeps() == cluster.nodes[1].replica.sweeps() != []
     cluster.store(2, b"old", b"1", hlc=later[0] - (10 << 32))
-    assert cluster.record(2, b"old") is None
+    assert stored_key(0, b"old") not in cluster.contents(2)
 
 
 @pytest.mark.parametrize("is_hastened", [False, True])

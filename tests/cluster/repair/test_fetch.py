@@ -11,7 +11,7 @@ from cluster.repair import answers, fetch
 from cluster.repair.fetch import Fetch
 from cluster.repair.format import FETCH, QUESTION, decode_message
 from engine.files.losses import Loss
-from tests.cluster.repair_rig import Cluster, make_room
+from tests.cluster.repair.replicas import Replicas, make_room
 
 LIVING = [b"living %d" % number for number in range(20)]
 STORED = sorted(stored_key(0, key) for key in LIVING)
@@ -21,7 +21,7 @@ SECOND = 1 << 1
 @pytest.fixture
 def cluster(tmp_path):
     """The line has passed `old_hlc` and the LIVING keys. No more rounds of repair take place."""
-    with closing(Cluster(tmp_path, partitions=1)) as made:
+    with closing(Replicas(tmp_path, partitions=1)) as made:
         for key in LIVING:
             made.old_hlc, _ = made.store(range(3), key, b"value")
         for _ in range(2):
@@ -47,8 +47,7 @@ def bring_back(cluster, count):
 
 
 def restore(cluster, count):
-    cluster.stop(0)
-    cluster.start(0, wiped=True)
+    cluster.wipe(0)
     bring_back(cluster, count)
 
 
@@ -61,7 +60,7 @@ def fetched(cluster):
     """Return node 0's Fetch of all keys from node 1, when it has ended."""
     repairer = cluster.nodes[0].repairer
     made = Fetch(repairer, repairer.plans[0], SECOND, 0, *repairer.parts[0].bounds, of_keys=True)
-    cluster.run(lambda: not made.pending, limit_ms=20_000)
+    cluster.run_until(lambda: not made.pending, limit_ms=20_000)
     return made
 
 
@@ -96,10 +95,10 @@ def test_a_range_stays_lost_after_an_incomplete_walk(cluster, name, value):
     bring_back(cluster, 10)
     end_walks_early(node, name, value)
     lose_all_keys(cluster)
-    cluster.run(lambda: node.whole.mender.complaint, limit_ms=1000)
+    cluster.run_until(lambda: node.whole.mender.complaint, limit_ms=1000)
     assert "cannot be compared with this replica" in node.whole.mender.complaint and node.engine.losses
     del node.walk
-    cluster.run(lambda: not node.engine.losses, limit_ms=5000)
+    cluster.run_until(lambda: not node.engine.losses, limit_ms=5000)
     assert keys_here(cluster) == STORED
 
 
@@ -128,7 +127,7 @@ def test_it_holds_one_parcel_of_its_own_records_at_a_time(cluster, monkeypatch, 
     node.walk = walk
     if mends:
         lose_all_keys(cluster)
-        cluster.run(lambda: not node.engine.losses, limit_ms=5000)
+        cluster.run_until(lambda: not node.engine.losses, limit_ms=5000)
     else:
         fetched(cluster)
     assert keys_here(cluster) == STORED and 500 <= max(sizes) < 600
@@ -165,7 +164,7 @@ def test_mending_outlasts_a_walk_that_is_slower_than_the_time_out(cluster):
     node.walk = lambda *arguments: node.call_later(slow_ms, partial(type(node).walk, node, *arguments))
     bring_back(cluster, 10)
     lose_all_keys(cluster)
-    cluster.run(lambda: not node.engine.losses, limit_ms=2 * slow_ms)
+    cluster.run_until(lambda: not node.engine.losses, limit_ms=2 * slow_ms)
     assert keys_here(cluster) == STORED
 
 
@@ -176,5 +175,5 @@ def test_mending_does_without_a_replica_that_stays_busy(cluster):
 
     cluster.lose_frame = lambda sender, target, frame: target == 2
     lose_all_keys(cluster)
-    cluster.run(is_mended, limit_ms=10_000)
+    cluster.run_until(is_mended, limit_ms=10_000)
     assert keys_here(cluster) == STORED

@@ -9,16 +9,17 @@ from cluster.versions.parcels import packed
 from cluster.versions.state import winner
 from cluster.versions.version import Version
 from engine.entries.record import Record
-from tests.cluster.mesh import START_MS, Mesh
-from tests.cluster.repair_rig import EPOCH_MS, Cluster
+from tests.cluster.nodes import START_MS
+from tests.cluster.repair.hinting import Hinting
+from tests.cluster.repair.replicas import Replicas
 
 HOUR_MS = 3_600_000
-AHEAD = EPOCH_MS + HOUR_MS << 16
+AHEAD = START_MS + HOUR_MS << 16
 
 
 @pytest.fixture
 def cluster(tmp_path):
-    made = Cluster(tmp_path)
+    made = Replicas(tmp_path)
     yield made
     made.close()
 
@@ -46,7 +47,7 @@ def assert_unverified_alone(cluster, key):
     partition = cluster.nodes[0].coordinator.roster.plan_for(stored_key(0, key)).partition
     for node in cluster.nodes:
         node.repairer.repair()
-    cluster.run(lambda: all(node.is_idle for node in cluster.nodes))
+    cluster.run_until(lambda: all(node.is_idle for node in cluster.nodes))
     for node in cluster.nodes:
         unverified = {part.partition: part.error for part in node.repairer.parts.values()
                       if part.state != "verified"}
@@ -57,10 +58,10 @@ def assert_unverified_alone(cluster, key):
 def test_it_goes_everywhere_when_its_time_has_come(cluster):
     find_on_disk(cluster, 0, b"bad", b"1")
     cluster.repair()
-    cluster.now_ms += HOUR_MS
+    cluster.pass_ms(HOUR_MS)
     cluster.run_for(100)
     cluster.repair()
-    assert winner(cluster.state(2, b"bad")).value == b"1"
+    assert winner(cluster.stored(2, b"bad")).value == b"1"
 
 
 def test_one_frame_from_the_future_harms_nobody(cluster):
@@ -75,7 +76,7 @@ def test_one_frame_from_the_future_harms_nobody(cluster):
     for number in range(3):
         cluster.stop(number)
         cluster.start(number)
-    assert all(node.clock.stamp() >> 16 <= EPOCH_MS + cluster.now_ms for node in cluster.nodes)
+    assert all(node.clock.stamp() >> 16 <= START_MS + cluster.now_ms for node in cluster.nodes)
     assert cluster.contents(0) == {}
 
 
@@ -91,10 +92,10 @@ def test_a_proof_that_lay_in_the_future_is_given_up_at_the_start(cluster):
         cluster.start(number)
     cluster.run_for(100)
     cluster.store(0, b"a", b"1")
-    assert winner(cluster.state(0, b"a")).value == b"1"
+    assert winner(cluster.stored(0, b"a")).value == b"1"
     cluster.run_for(20_000)
     cluster.repair()
-    assert winner(cluster.state(2, b"a")).value == b"1"
+    assert winner(cluster.stored(2, b"a")).value == b"1"
     assert not any(node.repairer.progress()["partitions_refilling"] for node in cluster.nodes)
     cluster.stop(1)
     cluster.start(1)
@@ -119,24 +120,24 @@ def test_a_node_that_gave_up_a_proof_takes_itself_for_no_old_backup(cluster):
 
 
 def test_a_hint_from_the_future_stays_and_holds_up_no_other(tmp_path):
-    mesh = Mesh(tmp_path, 3)
-    mesh.down(2)
+    nodes = Hinting(tmp_path, 3)
+    nodes.down(2)
     for number in range(20):
-        assert mesh.set(0, b"k%d" % number, b"v").ok
+        assert nodes.write(0, b"k%d" % number, b"v").succeeded
     for number in range(3):
-        mesh.nodes[number].clock.now_ms += HOUR_MS
-    assert mesh.set(0, b"bad", b"v").ok                # stamped while all clocks were wrong
+        nodes[number].clock.now_ms += HOUR_MS
+    assert nodes.write(0, b"bad", b"v").succeeded                # stamped while all clocks were wrong
     for number in range(3):
-        mesh.nodes[number].clock.now_ms = START_MS
-        mesh.nodes[number].clock.last = START_MS << 16
-    mesh.down()
-    assert mesh.nodes[2].replica.writes >= 20
-    kept = sum(row[1] for node in mesh.nodes[:2] for row in node.hints.table())
+        nodes[number].clock.now_ms = START_MS
+        nodes[number].clock.last = START_MS << 16
+    nodes.heal()
+    assert nodes[2].replica.writes >= 20
+    kept = sum(row[1] for node in nodes[:2] for row in node.hints.table())
     assert kept >= 1
-    for node in mesh.nodes:
+    for node in nodes:
         node.clock.now_ms += HOUR_MS
-    for node in mesh.nodes[:2]:
+    for node in nodes[:2]:
         node.hints.retry()
-    mesh.run()
-    assert mesh.nodes[2].store.fetch(stored_key(0, b"bad")) == b"v"
-    mesh.close()
+    nodes.wait_for_timers()
+    assert nodes[2].store.fetch(stored_key(0, b"bad")) == b"v"
+    nodes.close()

@@ -29,14 +29,16 @@ from cluster.repair.format import (
 )
 from cluster.versions.parcels import packed
 from cluster.versions.version import Version
-from tests.cluster.repair_rig import EPOCH_MS, Cluster
+from tests.cluster.nodes import START_MS
+from tests.cluster.repair.replicas import Replicas
+from tests.sizes import seeds
 
 YEAR_3000 = 32_503_680_000_000 << 16
 
 
 @pytest.fixture
 def cluster(tmp_path):
-    made = Cluster(tmp_path)
+    made = Replicas(tmp_path)
     for number in range(40):
         made.store([0, 1, 2], b"key:%d" % number, b"value")
     made.repair()
@@ -89,7 +91,7 @@ def test_a_partition_that_does_not_exist(cluster):
 def test_nobody_follows_a_line_into_the_future(cluster, marks):
     """All writes would be refused as late until then."""
     assert "ahead of the clock" in ask(cluster, ROOT, encode_root(0, []), **marks).complaint
-    assert max(cluster.nodes[0].repairer.marks.rows.values())[1] >> 16 < EPOCH_MS + cluster.now_ms
+    assert max(cluster.nodes[0].repairer.marks.rows.values())[1] >> 16 < START_MS + cluster.now_ms
 
 
 def test_a_message_that_is_cut_short_ends_the_connection(cluster):
@@ -98,7 +100,7 @@ def test_a_message_that_is_cut_short_ends_the_connection(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(4, 2))
 def test_mad_answers_end_the_session_and_the_next_round_is_sound(cluster, seed):
     """Node 1 answers whatever it likes. Its answers are told apart by their token only."""
     rng = random.Random(seed)

@@ -6,7 +6,7 @@ from itertools import combinations
 import pytest
 
 from engine.files.losses import Loss
-from tests.cluster.repair_rig import Cluster
+from tests.cluster.repair.replicas import Replicas
 
 # The bounds of zones and partitions, and keys just beside them. The node's own records lie between the lists.
 AMONG_KEYS = [b"", b"\x00", b"\x00\x00", b"\x10", b"\x10\x00", b"\x10\x00\x01", b"\x3f\xff\xff", b"\x40"]
@@ -15,7 +15,7 @@ AMONG_OTHERS = [b"\x50", b"\x7f\xff", b"\x80", b"\x80\x00", b"\x80\x62\x01", b"\
 
 @pytest.mark.parametrize("bounds", [AMONG_KEYS, AMONG_OTHERS], ids=["keys", "hints and items"])
 def test_all_of_it_is_mended(tmp_path, bounds):
-    with closing(Cluster(tmp_path)) as cluster:
+    with closing(Replicas(tmp_path)) as cluster:
         cluster.store(range(3), b"key", b"value")
         cluster.run_for(10_000)
         node = cluster.nodes[0]

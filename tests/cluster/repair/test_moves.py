@@ -15,24 +15,28 @@ from cluster.repair.anti_entropy import Options
 from cluster.storage.replica import Closed
 from cluster.topology.changes import recovered, removed
 from cluster.versions.state import winner
+from tests.cluster.repair.replicas import RepairingNode, Replicas, maker_of
 from tests.cluster.repair.test_anti_entropy import purge
-from tests.cluster.repair_rig import Cluster
+from tests.sizes import seeds
 
 DELAY_MS = 3000
 
 
-class Moving(Cluster):
+class MovingNode(RepairingNode):
+    def __init__(self, cluster, *arguments):
+        super().__init__(cluster, *arguments)
+        self.whole.moves.propose = cluster.decide
+        self.whole.moves.offer = lambda steps, pause_ms: False
+
+
+class Moving(Replicas):
     """Whoever lives decides, one document after the other, and all who live hear of it at once."""
+
+    node_class = MovingNode
 
     def __init__(self, folder, delay_ms=DELAY_MS, **options):
         super().__init__(folder, options=Options(0, 60_000, delay_ms), **options)
         self.stages = []
-
-    def make(self, number, wiped=False):
-        node = super().make(number, wiped)
-        node.whole.moves.propose = self.decide
-        node.whole.moves.offer = lambda steps, pause_ms: False
-        return node
 
     def decide(self, change, done=lambda sentence: None):
         document = change(self.document)
@@ -41,7 +45,7 @@ class Moving(Cluster):
             self.stages += [where.stage for then, where in zip(
                 self.document.assignments, document.assignments) if then != where]
             self.document = document
-            self.call_later(1, self.living()[0], self.tell)
+            self.living()[0].call_later(1, self.tell)
 
     def tell(self):
         for node in self.living():
@@ -49,7 +53,7 @@ class Moving(Cluster):
                 node.whole.use_document(self.document)
 
     def living(self):
-        return [node for node in self.nodes if node is not None]
+        return list(self)
 
     def want(self, *rows):
         """Where partitions shall be; the rest as it is."""
@@ -57,12 +61,12 @@ class Moving(Cluster):
         self.decide(lambda document: replace(document, epoch=document.epoch + 1, target=target))
 
     def settle(self):
-        self.run(lambda: self.document.is_at_rest and not self.document.unsettled and all(
+        self.run_until(lambda: self.document.is_at_rest and not self.document.unsettled and all(
             node.whole.document is self.document for node in self.living()))
 
     def forget(self):
         """Until nobody has anything of what is elsewhere."""
-        self.run(lambda: not any(node.repairer.tenures.is_busy for node in self.living()))
+        self.run_until(lambda: not any(node.repairer.tenures.is_busy for node in self.living()))
 
     def partition_of(self, key):
         return partition_of(slot_of(key), self.partitions)
@@ -71,7 +75,7 @@ class Moving(Cluster):
         return [key for key in (b"key:%d" % number for number in range(100 * count))
                 if self.partition_of(key) == partition][:count]
 
-    def held(self, number, partition):
+    def held_by(self, number, partition):
         """{stored key: State} of one partition at a node."""
         return {key: state for key, state in self.contents(number).items()
                 if partition_of(key[0] << 8 | key[1], self.partitions) == partition}
@@ -98,19 +102,7 @@ class Dropping:
         self.store.drop(ranges)
 
 
-@pytest.fixture
-def make(tmp_path):
-    made = []
-
-    def make(**options):
-        folder = tmp_path / str(len(made))
-        folder.mkdir()
-        made.append(Moving(folder, **options))
-        return made[-1]
-
-    yield make
-    for cluster in made:
-        cluster.close()
+make = maker_of(Moving)
 
 
 def fill(cluster, partition, members, count=300):
@@ -143,15 +135,15 @@ def test_the_data_of_a_founder_is_read_elsewhere_only_when_all_replicas_have_it(
     cluster = founded_on(make, founder, count=4)
     cluster.stop(2)
     cluster.run_for(5000)
-    assert len(cluster.held(0, 0)) == len(cluster.held(1, 0)) == 300
+    assert len(cluster.held_by(0, 0)) == len(cluster.held_by(1, 0)) == 300
     assert cluster.document.placement[0] == (founder,)
     cluster.start(2)
-    cluster.run(lambda: cluster.stages)
-    assert len(cluster.held(2, 0)) == 300
+    cluster.run_until(lambda: cluster.stages)
+    assert len(cluster.held_by(2, 0)) == 300
     cluster.settle()
     assert cluster.stages == [FILLED, AT_REST] and cluster.document.placement[0] == (0, 1, 2)
     cluster.forget()
-    assert cluster.held(3, 0) == {}
+    assert cluster.held_by(3, 0) == {}
 
 
 def test_the_data_of_a_founder_gets_its_copies_although_a_newcomer_is_removed(make):
@@ -160,7 +152,7 @@ def test_the_data_of_a_founder_gets_its_copies_although_a_newcomer_is_removed(ma
     cluster.decide(lambda document: removed(document, 2))
     cluster.settle()
     assert sorted(cluster.document.placement[0]) == [0, 1, 3]
-    assert [len(cluster.held(number, 0)) for number in (0, 1, 3)] == [300] * 3
+    assert [len(cluster.held_by(number, 0)) for number in (0, 1, 3)] == [300] * 3
 
 
 def test_a_replica_is_exchanged_and_the_old_one_forgets(make):
@@ -171,10 +163,10 @@ def test_a_replica_is_exchanged_and_the_old_one_forgets(make):
     cluster.settle()
     assert cluster.stages == [FILLING, FILLED, AT_REST]
     assert cluster.document.placement[0] == (3, 1, 2)
-    assert len(cluster.held(3, 0)) == 300
-    assert cluster.held(3, 0) == cluster.held(1, 0) == cluster.held(0, 0)
+    assert len(cluster.held_by(3, 0)) == 300
+    assert cluster.held_by(3, 0) == cluster.held_by(1, 0) == cluster.held_by(0, 0)
     cluster.forget()
-    assert cluster.held(0, 0) == {} and len(cluster.held(3, 0)) == 300
+    assert cluster.held_by(0, 0) == {} and len(cluster.held_by(3, 0)) == 300
 
 
 def test_what_leaves_one_by_one_is_dropped_together(make):
@@ -193,7 +185,7 @@ def test_what_leaves_one_by_one_is_dropped_together(make):
         cluster.settle()
     cluster.forget()
     assert len(leaving) > 1 and counted.drops == [len(leaving)]
-    assert not any(cluster.held(0, partition) for partition in leaving)
+    assert not any(cluster.held_by(0, partition) for partition in leaving)
 
 
 @pytest.mark.parametrize("ms", [500, 2000, 3500])
@@ -214,7 +206,7 @@ def test_an_older_topology_that_holds_again_finds_its_data(make, ms):
     cluster.decide(lambda document: replace(older, epoch=document.epoch + 1000))
     for _ in range(200):
         cluster.run_for(1000)
-        assert len(cluster.held(0, 0)) == 50 or not cluster.nodes[0].repairer.ready(0)
+        assert len(cluster.held_by(0, 0)) == 50 or not cluster.nodes[0].repairer.ready(0)
     assert cluster.nodes[0].repairer.ready(0)
 
 
@@ -225,7 +217,7 @@ def test_what_only_the_leaving_one_was_told_goes_along(make):
     cluster.store(0, key, b"alone")
     cluster.want((3, 1, 2))
     cluster.settle()
-    assert winner(cluster.state(3, key)).value == b"alone"
+    assert winner(cluster.stored(3, key)).value == b"alone"
 
 
 def test_a_leaving_one_that_was_down_offers_what_it_has_before_it_forgets(make):
@@ -236,12 +228,12 @@ def test_a_leaving_one_that_was_down_offers_what_it_has_before_it_forgets(make):
     cluster.stop(0)
     cluster.want((3, 1, 2))
     cluster.settle()
-    assert len(cluster.held(3, 0)) == 300
+    assert len(cluster.held_by(3, 0)) == 300
     cluster.start(0)
     cluster.forget()
-    assert cluster.held(0, 0) == {}
+    assert cluster.held_by(0, 0) == {}
     cluster.repair(3)
-    assert [winner(cluster.state(number, key)).value for number in (3, 1, 2)] == [b"alone"] * 3
+    assert [winner(cluster.stored(number, key)).value for number in (3, 1, 2)] == [b"alone"] * 3
 
 
 @pytest.mark.slow
@@ -259,21 +251,21 @@ def test_a_partition_that_comes_back_has_nothing_of_the_first_time(make):
             cluster.repair(number)
     for number in (1, 2, 3):
         purge(cluster, number)
-    assert [bool(cluster.state(number, gone).siblings) for number in range(4)] == [True, False, False, False]
+    assert [bool(cluster.stored(number, gone).siblings) for number in range(4)] == [True, False, False, False]
     cluster.want((0, 1, 2))
     cluster.settle()
     cluster.repair()
-    assert len(cluster.held(0, 0)) == 299
-    assert not cluster.state(0, gone).siblings and not cluster.state(1, gone).siblings
+    assert len(cluster.held_by(0, 0)) == 299
+    assert not cluster.stored(0, gone).siblings and not cluster.stored(1, gone).siblings
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(4))
 def test_nodes_that_come_and_go_hinder_no_move(make, seed):
     cluster, rng = make(count=5, copies=3, partitions=8, seed=seed), random.Random(seed)
     for partition in range(8):
         fill(cluster, partition, cluster.document.placement[partition], 60)
-    contents = {partition: cluster.held(cluster.document.placement[partition][0], partition)
+    contents = {partition: cluster.held_by(cluster.document.placement[partition][0], partition)
                 for partition in range(8)}
     cluster.want(*[rng.sample(range(5), 3) for _ in range(8)])
     for _ in range(6):
@@ -286,7 +278,7 @@ def test_nodes_that_come_and_go_hinder_no_move(make, seed):
     cluster.forget()
     for partition, replicas in enumerate(cluster.document.placement):
         for number in range(5):
-            assert cluster.held(number, partition) == (contents[partition] if number in replicas else {})
+            assert cluster.held_by(number, partition) == (contents[partition] if number in replicas else {})
 
 
 @pytest.mark.slow
@@ -295,8 +287,8 @@ def test_a_move_does_not_end_before_most_old_replicas_know_that_they_are_not_rea
     cluster = make(count=4, copies=3, partitions=4)
     fill(cluster, 0, [0, 1, 2])
     cluster.want((3, 1, 2))
-    cluster.run(lambda: cluster.document.assignments[0].stage == FILLING)
-    cluster.run(lambda: all(node.whole.document is cluster.document for node in cluster.living()))
+    cluster.run_until(lambda: cluster.document.assignments[0].stage == FILLING)
+    cluster.run_until(lambda: all(node.whole.document is cluster.document for node in cluster.living()))
     living = cluster.living
     cluster.living = lambda: living()[2:]                    # the first two are told of nothing
     cluster.run_for(30_000)
@@ -320,7 +312,7 @@ def test_nothing_moves_while_others_stand_in_for_most_replicas(make):
     assert cluster.stages == []
     cluster.start(1)
     cluster.settle()
-    assert cluster.document.placement[0] == (3, 1, 2) and len(cluster.held(3, 0)) == 300
+    assert cluster.document.placement[0] == (3, 1, 2) and len(cluster.held_by(3, 0)) == 300
 
 
 def test_what_cannot_be_written_down_is_not_taken_for_whole(make):
@@ -334,7 +326,7 @@ def test_what_cannot_be_written_down_is_not_taken_for_whole(make):
     assert cluster.document.assignments[0].stage == FILLING
     marks.store = store
     cluster.settle()
-    assert cluster.held(3, 0) == cluster.held(1, 0) and len(cluster.held(3, 0)) == 300
+    assert cluster.held_by(3, 0) == cluster.held_by(1, 0) and len(cluster.held_by(3, 0)) == 300
 
 
 def test_a_cluster_goes_on_without_most_replicas_if_somebody_says_that_they_are_dead(make):
@@ -346,13 +338,13 @@ def test_a_cluster_goes_on_without_most_replicas_if_somebody_says_that_they_are_
     cluster.decide(lambda document: recovered(document, [0, 1]))
     cluster.settle()
     assert set(map(frozenset, cluster.document.placement)) == {frozenset((2, 3))}
-    assert len(cluster.held(3, 0)) == 300
+    assert len(cluster.held_by(3, 0)) == 300
 
 
 def test_a_newcomer_that_is_declared_dead_is_given_up_at_once(make):
     cluster = make(count=5, copies=3, partitions=4)
     cluster.want((3, 1, 2))
-    cluster.run(lambda: cluster.document.assignments[0].stage == FILLING)
+    cluster.run_until(lambda: cluster.document.assignments[0].stage == FILLING)
     cluster.stop(3)
     cluster.decide(lambda document: removed(document, 3))
     cluster.settle()
@@ -364,11 +356,11 @@ def test_copies_are_added_and_taken_away(make):
     fill(cluster, 0, [0, 1])
     cluster.want((3, 0, 1, 2), (1, 2))
     cluster.settle()
-    assert [len(cluster.held(number, 0)) for number in range(4)] == [300] * 4
+    assert [len(cluster.held_by(number, 0)) for number in range(4)] == [300] * 4
     cluster.want((2,), (1, 2))
     cluster.settle()
     cluster.forget()
-    assert [len(cluster.held(number, 0)) for number in range(4)] == [0, 0, 300, 0]
+    assert [len(cluster.held_by(number, 0)) for number in range(4)] == [0, 0, 300, 0]
 
 
 @pytest.mark.parametrize("copies, staying, down", [(5, (0, 1, 2), ()), (5, (0, 1, 2), (4,)), (3, (0,), ())])
@@ -382,7 +374,7 @@ def test_what_most_copies_had_most_have_when_there_are_fewer(make, copies, stayi
         cluster.stop(number)
     cluster.want(staying)
     cluster.settle()
-    assert 2 * sum(bool(cluster.state(number, b"key").siblings) for number in staying) > len(staying)
+    assert 2 * sum(bool(cluster.stored(number, b"key").siblings) for number in staying) > len(staying)
 
 
 def test_no_copy_goes_while_all_who_have_a_write_are_down(make):
@@ -395,24 +387,24 @@ def test_no_copy_goes_while_all_who_have_a_write_are_down(make):
     assert cluster.document.placement[0] == (0, 1, 2)
     cluster.start(1)
     cluster.settle()
-    assert winner(cluster.state(0, b"key")).value == b"acknowledged"
+    assert winner(cluster.stored(0, b"key")).value == b"acknowledged"
 
 
 def test_a_newcomer_that_stays_away_is_given_up(make):
     cluster = make(count=4, copies=3, partitions=4)
     fill(cluster, 0, [0, 1, 2])
     cluster.want((3, 1, 2))
-    cluster.run(lambda: cluster.document.assignments[0].stage == FILLING)
+    cluster.run_until(lambda: cluster.document.assignments[0].stage == FILLING)
     cluster.stop(3)
     cluster.run_for(20_000)
     assert cluster.document.assignments[0].stage == FILLING
     for node in cluster.living():
         node.whole.moves.dead_after_ms = 10_000
-    cluster.run(lambda: cluster.document.is_at_rest)
+    cluster.run_until(lambda: cluster.document.is_at_rest)
     assert cluster.document.placement[0] == (0, 1, 2)
     cluster.start(3)
     cluster.settle()
-    assert cluster.held(3, 0) == cluster.held(1, 0)
+    assert cluster.held_by(3, 0) == cluster.held_by(1, 0)
 
 
 @pytest.mark.parametrize("restarts", [False, True])
@@ -423,12 +415,12 @@ def test_a_move_that_began_on_a_full_disk_leaves_nothing_when_it_is_given_up(mak
     marks.store, store = Failed(marks.store), marks.store
     cluster.lose_frame = lambda sender, target, frame: sender == 3         # so the copy never ends
     cluster.want((3, 1, 2))
-    cluster.run(lambda: 0 in cluster.nodes[3].repairer.parts)
+    cluster.run_until(lambda: 0 in cluster.nodes[3].repairer.parts)
     marks.store = store
     cluster.run_for(room_ms)
     with suppress(Closed):
         fill(cluster, 0, [0, 1, 2, 3], 5)
-    assert len(cluster.held(3, 0)) == 5 or not room_ms
+    assert len(cluster.held_by(3, 0)) == 5 or not room_ms
     if restarts:
         cluster.stop(3)
     where = cluster.document.assignments[0]
@@ -439,7 +431,7 @@ def test_a_move_that_began_on_a_full_disk_leaves_nothing_when_it_is_given_up(mak
         cluster.start(3)
     cluster.settle()
     cluster.forget()
-    assert cluster.held(3, 0) == {}
+    assert cluster.held_by(3, 0) == {}
     cluster.want((3, 1, 2))
     cluster.settle()
-    assert cluster.held(3, 0) == cluster.held(1, 0)
+    assert cluster.held_by(3, 0) == cluster.held_by(1, 0)

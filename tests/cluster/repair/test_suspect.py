@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.errors import DiskFull
-from tests.cluster.repair_rig import Cluster
+from tests.cluster.repair.replicas import Replicas
 
 
 def refuse(*_):
@@ -14,7 +14,7 @@ def refuse(*_):
 
 @pytest.fixture
 def cluster(tmp_path):
-    made = Cluster(tmp_path, partitions=1)
+    made = Replicas(tmp_path, partitions=1)
     yield made
     made.close()
 
@@ -36,7 +36,7 @@ def test_it_does_not_wait_for_room_at_another_replica(cluster):
     cluster.store([2], b"known only to the full one", b"2")
     fill_disk(cluster.nodes[2])
     make_suspect(cluster.nodes[0])
-    cluster.run(lambda: cluster.nodes[0].repairer.ready(0), 60_000)
+    cluster.run_until(lambda: cluster.nodes[0].repairer.ready(0), 60_000)
     assert len(cluster.contents(0)) == 2
     cluster.run_for(30_000)
     assert [node.repairer.parts[0].verified_hlc for node in cluster.nodes] == [0] * 3
@@ -49,5 +49,5 @@ def test_it_waits_until_its_own_disk_takes_what_it_lacks(cluster):
     cluster.run_for(30_000)
     assert not cluster.nodes[0].repairer.ready(0)
     cluster.nodes[0].store.is_full = False
-    cluster.run(lambda: cluster.nodes[0].repairer.ready(0), 60_000)
+    cluster.run_until(lambda: cluster.nodes[0].repairer.ready(0), 60_000)
     assert len(cluster.contents(0)) == 1

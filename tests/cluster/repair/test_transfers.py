@@ -8,7 +8,7 @@ from cluster.repair.anti_entropy import Options
 from cluster.repair.merkle import leaf_start
 from cluster.repair.transfers import LINGER_MS, UNKNOWN, Report, Transfers
 from cluster.repair.windows import Forecast
-from tests.cluster.repair_rig import Cluster
+from tests.cluster.repair.replicas import Replicas
 
 MB = 10**6
 
@@ -66,15 +66,14 @@ def test_one_large_collection_is_not_taken_for_the_size_of_every_leaf():
 
 
 def test_the_estimate_of_a_refill_is_near_from_early_on(tmp_path):
-    cluster = Cluster(tmp_path, partitions=1, options=Options(rate_bytes=200_000))
+    cluster = Replicas(tmp_path, partitions=1, options=Options(rate_bytes=200_000))
     for number in range(2000):
         cluster.store([0, 2], b"key:%d" % number, bytes(500))
-    cluster.stop(1)
-    cluster.start(1, wiped=True)
+    cluster.wipe(1)
     transfers = cluster.nodes[1].repairer.transfers
-    cluster.run(lambda: transfers.reports()[0].done_bytes > 300_000)
+    cluster.run_until(lambda: transfers.reports()[0].done_bytes > 300_000)
     [early], began_ms = transfers.reports(), cluster.now_ms
-    cluster.run(lambda: transfers.reports()[0].done_bytes > 2000 * 530)
+    cluster.run_until(lambda: transfers.reports()[0].done_bytes > 2000 * 530)
     assert early.total_bytes == pytest.approx(2000 * 535, rel=0.2)
     assert early.seconds_left == pytest.approx((cluster.now_ms - began_ms) / 1000, rel=0.5)
     cluster.close()

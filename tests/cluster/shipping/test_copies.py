@@ -33,7 +33,7 @@ def make(tmp_path):
 
 
 def values_of(cluster, number, key):
-    return sorted(sibling.value for sibling in cluster.state(number, key).siblings)
+    return sorted(sibling.value for sibling in cluster.stored(number, key).siblings)
 
 
 def before(monkeypatch, method, action):
@@ -64,7 +64,7 @@ def test_a_lost_disk_is_refilled_with_one_copy_of_the_data_and_no_hash_tree(make
     assert DATA_BYTES < ingested(node) <= node.repairer.received_bytes < 1.7 * DATA_BYTES
     assert node.engine.stats()["memtable_keys"] < 100 and not node.engine.stats()["compactions"]
     assert partitions > 1 or not any(node.repairer.progress()["records_scanned"] for node in cluster.nodes)
-    cluster.run(lambda: all(part.state == "verified" for part in node.repairer.parts.values()), 20_000)
+    cluster.run_until(lambda: all(part.state == "verified" for part in node.repairer.parts.values()), 20_000)
     assert cluster.are_equal()
 
 
@@ -96,7 +96,7 @@ def test_a_sibling_that_is_written_meanwhile_is_merged(make, monkeypatch, moment
         saves = [True]
         node.tables.is_saving = lambda: saves and saves.pop()
     before(monkeypatch, moment, write)
-    cluster.run(lambda: ingested(node))
+    cluster.run_until(lambda: ingested(node))
     assert {b"mine", b"theirs"} <= set(values_of(cluster, 2, key))
 
 
@@ -144,18 +144,17 @@ def test_a_flush_that_the_source_has_missed_is_followed_before_anything_is_sent(
 def test_an_old_backup_buries_what_the_others_have_purged(make, tmp_path):
     cluster = make(300)
     cluster.stop(2)
-    shutil.copytree(tmp_path / "2.0", tmp_path / "2.1")
+    shutil.copytree(tmp_path / "2", tmp_path / "backup")
     cluster.start(2)
     cluster.store(ALL, b"key:7", tombstone=True)
     cluster.fill(ALL, range(300, 900))
     cluster.prove()
     cluster.stop(2)
-    cluster.disks[2] = 1
-    cluster.start(2)
+    cluster.start(2, folder=tmp_path / "backup")
     node = cluster.nodes[2]
-    cluster.run(lambda: node.replica.refilling_count)
+    cluster.run_until(lambda: node.replica.refilling_count)
     cluster.refill(2)
-    assert ingested(node) and all(sibling.tombstone for sibling in cluster.state(2, b"key:7").siblings)
+    assert ingested(node) and all(sibling.tombstone for sibling in cluster.stored(2, b"key:7").siblings)
 
 
 def test_two_lost_disks_are_refilled_with_tables(make):
@@ -171,7 +170,7 @@ def test_two_lost_disks_are_refilled_with_tables(make):
 def test_it_resumes_after_a_restart_of_either_side(make, victim):
     cluster = make()
     node = cluster.wipe(2)
-    cluster.run(lambda: ingested(node) > DATA_BYTES * 0.7)
+    cluster.run_until(lambda: ingested(node) > DATA_BYTES * 0.7)
     cluster.stop(victim)
     cluster.run_for(100)
     cluster.start(victim)
@@ -194,10 +193,10 @@ def test_a_shipment_that_does_not_arrive_whole_leaves_nothing_and_is_fetched_aga
     cluster = make()
     node = cluster.wipe(2)
     node.carrier.tamper = tamper
-    cluster.run(lambda: node.repairer.parts[0].error and "lost" not in node.repairer.parts[0].error)
+    cluster.run_until(lambda: node.repairer.parts[0].error and "lost" not in node.repairer.parts[0].error)
     cluster.refill(2)
     assert cluster.are_equal()
-    assert len(list((tmp_path / "2.1").glob("*.sst"))) == node.engine.stats()["tables"]
+    assert len(list((tmp_path / "2").glob("*.sst"))) == node.engine.stats()["tables"]
 
 
 def damage(cluster, number, is_compacted=False):
@@ -272,7 +271,7 @@ def test_a_replica_that_is_far_behind_changes_over_to_tables(make, runner):
     cluster.store(2, b"only here", b"1")
     node = cluster.nodes[2]
     cluster.nodes[runner].repairer.repair()
-    cluster.run(lambda: node.repairer.parts[0].state == "verified")
+    cluster.run_until(lambda: node.repairer.parts[0].state == "verified")
     assert cluster.are_equal() and ingested(node) > DATA_BYTES
     assert not node.shipping.behind and not any(ingested(other) for other in cluster.nodes[:2])
 
@@ -283,13 +282,13 @@ def test_a_replica_that_serves_never_shows_a_table_that_a_crash_would_take(make)
     node = cluster.nodes[2]
     node.tables.hurry = lambda: None
     node.repairer.repair()
-    cluster.run(lambda: ingested(node))
+    cluster.run_until(lambda: ingested(node))
     assert not node.engine.schedule.ingestions
 
 
 def test_a_rate_that_was_set_makes_shipments_small(make):
     cluster = make(300, options=Options().at_rate(1000))
     node = cluster.wipe(2)
-    cluster.run(lambda: ingested(node))
+    cluster.run_until(lambda: ingested(node))
     assert decode_request(decode_message(node.carrier.requests[0])).bytes_max == RATED_BYTES_MIN
     assert ingested(node) < 1.2 * RATED_BYTES_MIN

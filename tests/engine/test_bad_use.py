@@ -12,9 +12,7 @@ from engine.files.disk_faulty import FaultyDisk
 
 
 def put(engine, key=b"key", value=b"value", sync=False):
-    batch = Batch()
-    batch.put(key, value)
-    engine.write(batch, sync=sync)
+    engine.put(key, value, sync=sync)
 
 
 @pytest.mark.parametrize("wrong", [5, "text", None, [1, 2], 1.5])

@@ -45,9 +45,7 @@ def whole(request, tmp_path_factory):
     states = [content(engine)]
     if request.param == "killed":
         for i in range(5):
-            batch = Batch()
-            batch.put(b"last%d" % i, b"x" * 50)
-            engine.write(batch, sync=i == 1)
+            engine.put(b"last%d" % i, b"x" * 50, sync=i == 1)
             states = [content(engine)] if i == 1 else [*states, content(engine)]
         shutil.copytree(path / "data", path / "killed")
     engine.close()

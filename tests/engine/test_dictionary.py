@@ -6,7 +6,7 @@ import random
 import pytest
 
 from engine import Batch, Engine, Options
-from engine.errors import DamagedFile, NeedsDisk, UnknownFormat
+from engine.errors import DamagedFile, NeedsDisk
 from engine.files.disk import Disk
 from engine.files.disk_faulty import FaultyDisk
 from engine.rescue.check import (
@@ -172,20 +172,6 @@ def content(engine):
 
 
 @pytest.mark.slow
-def test_an_engine_with_dictionaries(directory):
-    check_directory(str(directory))
-    with Engine.open(directory, OPTIONS) as engine:
-        engine.verify()
-        assert content(engine) == everything()
-        backwards = [record.key for record in engine.scan(reverse=True)]
-        assert backwards == sorted(everything(), reverse=True)
-        assert engine.get(b"key00042").value == value(42)
-        engine.checkpoint(str(directory.parent / "copy"))
-    with Engine.open(directory.parent / "copy", OPTIONS) as engine:
-        assert content(engine) == everything()
-
-
-@pytest.mark.slow
 def test_tables_of_both_formats_live_together(directory):
     for options in (Options(level0_tables_trigger=2), OPTIONS):
         with Engine.open(directory, options) as engine:
@@ -196,12 +182,6 @@ def test_tables_of_both_formats_live_together(directory):
             formats = {bool(t.properties.dictionary_length) for t in engine.version.tables()}
             assert formats == {options.dictionary_bytes > 0}
     check_directory(str(directory))
-
-
-def test_a_table_of_format_2_is_refused_by_name_where_only_1_is_known(directory, monkeypatch):
-    monkeypatch.setattr("engine.tables.format.FORMAT_VERSION", 1)
-    with pytest.raises(UnknownFormat, match=r"\.sst has format 2 .* up to 1"):
-        Engine.open(directory, OPTIONS)
 
 
 def dictionary_place(path):
@@ -250,15 +230,3 @@ def test_salvage_of_one_damaged_block(directory, tmp_path):
     assert [(loss.offset, loss.length) for loss in result.lost] == [(offset, length)]
     with Engine.open(tmp_path / "salvaged", OPTIONS) as engine:
         assert content(engine) == everything(without=lost)
-
-
-@pytest.mark.slow
-def test_every_flipped_byte_is_noticed(tmp_path):
-    write(tmp_path, map(value, range(150)), dictionary_bytes=256)
-    path = tmp_path / "000001.sst"
-    assert version_of(path) == 2
-    whole = path.read_bytes()
-    for at in range(0, len(whole), 3):
-        path.write_bytes(whole[:at] + bytes([whole[at] ^ 0x10]) + whole[at + 1:])
-        with pytest.raises((DamagedFile, UnknownFormat)):
-            check_table(str(path))

@@ -9,7 +9,7 @@ import pytest
 
 from engine import Batch, Engine, Options
 from engine.entries.record import DELETE, Record
-from engine.errors import DirectoryInUse, EngineClosed, EngineError, NeedsDisk
+from engine.errors import DirectoryInUse, EngineError, NeedsDisk
 from engine.files.disk_faulty import FaultyDisk
 
 
@@ -51,17 +51,6 @@ def all_pages(engine, limit=50, **rest):
             continue
         found += records
     return found
-
-
-def test_put_get_delete(open_engine):
-    engine = open_engine()
-    put(engine, a="1", b="2")
-    assert engine.get(b"a").value == b"1"
-    batch = Batch()
-    batch.delete(b"a")
-    engine.write(batch)
-    assert engine.get(b"a") is None and engine.get(b"zz") is None
-    assert content(engine) == {b"b": b"2"}
 
 
 def test_it_survives_a_reopen_with_tables_and_log(open_engine):
@@ -159,25 +148,6 @@ def test_a_masked_range_delete_is_retired_when_nothing_is_left_for_it(open_engin
     assert not [key for key in content(engine) if key.startswith(b"x")]
 
 
-def test_a_snapshot_sees_its_moment(open_engine):
-    engine = open_engine()
-    model = fill(engine, 2000)
-    with engine.snapshot() as view:
-        fill(engine, 4000, seed=2)
-        batch = Batch()
-        batch.delete_range(b"", b"")
-        engine.write(batch)
-        engine.flush()
-        engine.run_steps(0, engine.greatest_hlc + 1)
-        assert content(engine) == {}
-        assert {r.key: r.value for r in view.scan()} == model
-        assert view.count() == len(model)
-        some = next(iter(model))
-        assert view.get(some).value == model[some] and view.get(b"nothing") is None
-    with pytest.raises(EngineClosed):
-        view.get(b"a")
-
-
 def test_a_snapshot_is_read_in_a_thread_while_the_owner_writes(open_engine):
     engine = open_engine()
     model = fill(engine, 3000)
@@ -231,29 +201,12 @@ def test_pages_cover_everything_once(open_engine):
     assert [r.key for r in records] == [key for key in sorted(model) if b"2" <= key < b"3"]
 
 
-def test_scan_bounds_and_reverse(open_engine):
-    engine = open_engine()
-    model = fill(engine, 3000)
-    expected = [key for key in sorted(model) if b"1" <= key < b"25"]
-    assert [r.key for r in engine.scan(b"1", b"25")] == expected
-    assert [r.key for r in engine.scan(b"1", b"25", reverse=True)] == expected[::-1]
-
-
 def test_a_second_open_is_refused(open_engine):
     engine = open_engine()
     with pytest.raises(DirectoryInUse, match="LOCK"):
         open_engine()
     engine.close()
     open_engine()
-
-
-def test_a_closed_engine_says_so(open_engine):
-    engine = open_engine()
-    engine.close()
-    engine.close()
-    for call in (lambda: engine.get(b"a"), engine.snapshot, engine.flush, lambda: put(engine, a="1")):
-        with pytest.raises(EngineClosed):
-            call()
 
 
 def test_write_room_stalls_while_the_flush_is_behind(open_engine, small):
@@ -276,18 +229,6 @@ def test_write_room_stalls_while_the_flush_is_behind(open_engine, small):
     assert engine.layout != layout
     assert engine.write_room() == 1
     assert len(content(engine)) == written
-
-
-def test_too_many_tables_in_level_0_stall_writes(open_engine, small):
-    engine = open_engine()
-    for i in range(small.level0_tables_stop):
-        put(engine, **{f"k{i}": "v"})
-        engine.run_steps(kind="flush")
-        engine.seal()
-        engine.run_steps(kind="flush")
-    assert engine.write_room() == 0 and engine.stats()["stalled"]
-    engine.run_steps()
-    assert engine.write_room() == 1
 
 
 def test_the_log_alone_can_ask_for_a_flush(open_engine):

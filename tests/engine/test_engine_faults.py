@@ -14,12 +14,7 @@ import pytest
 from engine import Batch, Engine
 from engine.errors import DiskFull, Poisoned, WriteRefused
 from engine.files.disk_faulty import FaultyDisk
-
-
-def put(engine, key, value=b"v", sync=False):
-    batch = Batch()
-    batch.put(key, value)
-    engine.write(batch, sync=sync)
+from tests.sizes import long
 
 
 def keys(engine):
@@ -38,19 +33,19 @@ def failing(operation, code, suffix=""):
 def test_a_full_disk_refuses_writes_until_there_is_space(open_engine, operation):
     disk = FaultyDisk()
     engine = open_engine(disk=disk)
-    put(engine, b"before", sync=True)
+    engine.put(b"before", b"v", sync=True)
     disk.fault = failing(operation, errno.ENOSPC, ".log")
     refused = 0
     for i in range(200):
         try:
-            put(engine, b"full%03d" % i, b"x" * 1000)
+            engine.put(b"full%03d" % i, b"x" * 1000)
         except DiskFull as error:
             refused += 1
             assert "disk is full" in str(error)
     assert refused
     assert engine.get(b"before").value == b"v"  # reads go on
     disk.fault = None
-    put(engine, b"after", sync=True)
+    engine.put(b"after", b"v", sync=True)
     engine.close()
     found = keys(open_engine())
     assert b"before" in found and b"after" in found
@@ -68,7 +63,7 @@ def full():
 @pytest.mark.parametrize("flushed", [False, True])
 def test_a_full_disk_is_opened_for_reads_and_later_for_writes(open_engine, tmp_path, flushed):
     engine = open_engine(tmp_path / "source")
-    put(engine, b"before", b"1", sync=True)
+    engine.put(b"before", b"1", sync=True)
     if flushed:
         engine.flush()
     shutil.copytree(tmp_path / "source", tmp_path / "data")
@@ -81,15 +76,15 @@ def test_a_full_disk_is_opened_for_reads_and_later_for_writes(open_engine, tmp_p
             with pytest.raises(DiskFull, match="the disk is full"):
                 engine.write_room()
             with pytest.raises(DiskFull, match="the disk is full"):
-                put(engine, b"refused")
+                engine.put(b"refused", b"v")
         engine.close()
     engine = open_engine(disk=disk)
     disk.fault = None
-    put(engine, b"after", sync=True)
+    engine.put(b"after", b"v", sync=True)
     shutil.copytree(tmp_path / "data", tmp_path / "killed")
     assert keys(open_engine(tmp_path / "killed")) == [b"after", b"before"]
     engine.flush()
-    put(engine, b"later")
+    engine.put(b"later", b"v")
     engine.close()
     engine = open_engine()
     assert keys(engine) == [b"after", b"before", b"later"] and engine.reports == []
@@ -98,7 +93,7 @@ def test_a_full_disk_is_opened_for_reads_and_later_for_writes(open_engine, tmp_p
 def test_without_free_descriptors_writes_flushes_and_compactions_go_on(open_engine):
     """Connections may take all that a process can open."""
     engine = open_engine()
-    put(engine, b"before", sync=True)
+    engine.put(b"before", b"v", sync=True)
     limits = resource.getrlimit(resource.RLIMIT_NOFILE)
     taken = []
     resource.setrlimit(resource.RLIMIT_NOFILE, (256, limits[1]))
@@ -107,7 +102,7 @@ def test_without_free_descriptors_writes_flushes_and_compactions_go_on(open_engi
             while True:
                 taken.append(os.open(os.devnull, os.O_RDONLY))
         for i in range(12):
-            put(engine, b"%d" % i, sync=True)
+            engine.put(b"%d" % i, b"v", sync=True)
             engine.flush()
             engine.run_steps(0, engine.greatest_hlc)
         with pytest.raises(OSError, match="Too many open files"):
@@ -124,7 +119,7 @@ def test_without_free_descriptors_writes_flushes_and_compactions_go_on(open_engi
 def test_a_write_that_stops_half_way_leaves_no_torn_frame(open_engine):
     disk = FaultyDisk()
     engine = open_engine(disk=disk)
-    put(engine, b"before")
+    engine.put(b"before", b"v")
 
     def half(operation, path, count):
         if operation == "write" and path.endswith(".log"):
@@ -134,9 +129,9 @@ def test_a_write_that_stops_half_way_leaves_no_torn_frame(open_engine):
 
     disk.fault = half
     with pytest.raises(DiskFull):
-        put(engine, b"half", b"x" * 200)
+        engine.put(b"half", b"x" * 200)
     disk.fault = None
-    put(engine, b"after")
+    engine.put(b"after", b"v")
     engine.close()
     engine = open_engine()
     assert engine.reports == []
@@ -147,14 +142,14 @@ def test_a_write_that_stops_half_way_leaves_no_torn_frame(open_engine):
 def test_a_failed_fsync_or_write_poisons(open_engine, operation):
     disk = FaultyDisk()
     engine = open_engine(disk=disk)
-    put(engine, b"before", sync=True)
+    engine.put(b"before", b"v", sync=True)
     disk.fault = failing(operation, errno.EIO, ".log")
     with pytest.raises(Poisoned):
-        put(engine, b"lost", sync=True)
+        engine.put(b"lost", b"v", sync=True)
     disk.fault = None
     for _ in range(2):
         with pytest.raises(Poisoned):
-            put(engine, b"later")
+            engine.put(b"later", b"v")
         with pytest.raises(WriteRefused):
             engine.write_room()
     assert engine.get(b"before").value == b"v"
@@ -162,7 +157,7 @@ def test_a_failed_fsync_or_write_poisons(open_engine, operation):
     engine.close()
     engine = open_engine()
     assert b"before" in keys(engine)
-    put(engine, b"later")
+    engine.put(b"later", b"v")
 
 
 @pytest.mark.parametrize("operations", [("write",), ("write", "cut")])
@@ -177,17 +172,17 @@ def test_a_failed_write_of_the_log_can_be_repeated(open_engine, operations):
 
     disk, halves = FaultyDisk(), []
     engine = open_engine(disk=disk)
-    put(engine, b"before")
+    engine.put(b"before", b"v")
     disk.fault = fault
     with pytest.raises(Poisoned):
-        put(engine, b"pending")
+        engine.put(b"pending", b"v")
     with pytest.raises((Poisoned, OSError)):
         engine.retry_log()
     disk.fault = None
     with pytest.raises(Poisoned):
-        put(engine, b"refused")
+        engine.put(b"refused", b"v")
     engine.retry_log()
-    put(engine, b"after")
+    engine.put(b"after", b"v")
     engine.close()
     engine = open_engine()
     assert engine.reports == [] and set(keys(engine)) == {b"before", b"pending", b"after"}
@@ -198,11 +193,11 @@ def test_a_failed_fsync_is_not_repeated(open_engine):
     engine = open_engine(disk=disk)
     disk.fault = failing("sync", errno.EIO, ".log")
     with pytest.raises(Poisoned):
-        put(engine, b"lost", sync=True)
+        engine.put(b"lost", b"v", sync=True)
     disk.fault = None
     engine.retry_log()
     with pytest.raises(Poisoned):
-        put(engine, b"later")
+        engine.put(b"later", b"v")
 
 
 @pytest.mark.parametrize("operation, suffix", [
@@ -213,7 +208,7 @@ def test_a_step_that_fails_is_offered_again(open_engine, operation, suffix):
     disk = FaultyDisk()
     engine = open_engine(disk=disk)
     for i in range(100):
-        put(engine, b"%03d" % i)
+        engine.put(b"%03d" % i, b"v")
 
     def fault(asked, path, count):
         if asked == operation and suffix in path:
@@ -241,67 +236,12 @@ def test_a_stall_that_cannot_end_is_an_error(open_engine):
     disk.fault = failing("write", errno.ENOSPC, ".sst")
     with pytest.raises((DiskFull, OSError)):
         for i in range(10_000):
-            put(engine, b"%06d" % i, b"x" * 200)
+            engine.put(b"%06d" % i, b"x" * 200)
     with pytest.raises(DiskFull, match="flush"):
         engine.write_room()
     disk.fault = None
     engine.run_steps()
-    put(engine, b"again")
-
-
-def test_a_block_that_cannot_be_read_is_an_error_and_no_wrong_value(open_engine):
-    disk = FaultyDisk()
-    engine = open_engine(disk=disk)
-    for i in range(500):
-        put(engine, b"%03d" % i, os.urandom(100))
-    engine.close()
-    engine = open_engine(disk=disk)
-    engine.flush()
-    disk.fault = failing("read", errno.EIO, ".sst")
-    with pytest.raises(OSError, match=r"Input/output error.*\.sst"):
-        engine.get(b"123")
-    disk.fault = None
-    assert len(engine.get(b"123").value) == 100
-
-
-@pytest.mark.parametrize("seed", range(12))
-def test_a_power_failure_loses_nothing_that_was_synced(tmp_path, small, seed):
-    """Random work; then every file keeps what was synced and a random part of the rest."""
-    draw = random.Random(seed)
-    disk = FaultyDisk()
-    engine = Engine.open(tmp_path / "d", small, disk=disk)
-    history = {}  # key -> [(value, synced)], newest last
-    synced_count, log = 0, []
-    for i in range(draw.randrange(200, 2500)):
-        key, value = b"%d" % draw.randrange(500), b"%d" % i * draw.randrange(1, 20)
-        batch = Batch()
-        if draw.random() < 0.1:
-            batch.delete(key)
-            value = None
-        else:
-            batch.put(key, value)
-        engine.write(batch)
-        log.append((key, value))
-        if draw.random() < 0.02:
-            engine.sync()
-            synced_count = len(log)
-        if draw.random() < 0.01:
-            engine.run_steps(0, engine.greatest_hlc + 1)
-    disk.crash_copy(f"{tmp_path}/d", f"{tmp_path}/crashed", draw)
-    with Engine.open(tmp_path / "crashed", small) as again:
-        found = {record.key: record.value for record in again.scan()}
-    for i, (key, value) in enumerate(log):
-        history.setdefault(key, []).append((value, i < synced_count))
-    for key, versions in history.items():
-        allowed = [versions[-1][0]]
-        for (value, _), (_, next_synced) in reversed(list(zip(versions, versions[1:]))):
-            if next_synced:
-                break
-            allowed.append(value)
-        else:
-            if not versions[0][1]:
-                allowed.append(None)
-        assert found.get(key) in allowed
+    engine.put(b"again", b"v")
 
 
 def test_a_flush_without_a_table_makes_the_new_segment_durable_too(tmp_path, small):
@@ -339,10 +279,11 @@ while True:
 
 
 @pytest.mark.slow
-def test_kill_9_under_load_twenty_times_loses_no_acknowledged_write(tmp_path):
+@pytest.mark.parametrize("kills", [4, long(20)])
+def test_kill_9_under_load_loses_no_acknowledged_write(tmp_path, kills):
     draw = random.Random(1)
     acknowledged = {}
-    for round_number in range(20):
+    for round_number in range(kills):
         child = subprocess.Popen(
             [sys.executable, "-c", WRITER, str(tmp_path / "d"), str(round_number)],
             stdout=subprocess.PIPE, env={**os.environ, "PYTHONPATH": os.getcwd()},

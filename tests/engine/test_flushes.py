@@ -17,12 +17,6 @@ def flush_all(engine, sync=False):
     engine.write(batch, sync=sync)
 
 
-def put(engine, key, value):
-    batch = Batch()
-    batch.put(key, value)
-    engine.write(batch)
-
-
 def content(engine):
     return {record.key: record.value for record in engine.scan()}
 
@@ -30,9 +24,9 @@ def content(engine):
 def test_many_are_as_one(open_engine, tmp_path):
     engine = open_engine()
     for i in range(2_000):
-        put(engine, b"\1key", b"%d" % i)
+        engine.put(b"\1key", b"%d" % i)
         flush_all(engine)
-    put(engine, b"\2key", b"after")
+    engine.put(b"\2key", b"after")
     assert engine.stats()["range_deletes"] == DATABASES
     shutil.copytree(tmp_path / "data", tmp_path / "killed")
     again = open_engine(tmp_path / "killed")
@@ -43,7 +37,7 @@ def test_many_are_as_one(open_engine, tmp_path):
 def test_flushes_of_the_memtable_do_not_pile_them_up(open_engine):
     engine = open_engine()
     for i in range(20):
-        put(engine, b"\1key", b"%d" % i)
+        engine.put(b"\1key", b"%d" % i)
         flush_all(engine)
         engine.flush()
     assert engine.stats()["range_deletes"] == len(engine.manifest.state.ranges) == DATABASES
@@ -69,7 +63,7 @@ def test_a_lost_repetition_does_not_bring_back_what_the_first_one_deleted(open_e
 
     disk = FaultyDisk()
     engine = open_engine(disk=disk)
-    put(engine, b"\1key", b"deleted")
+    engine.put(b"\1key", b"deleted")
     engine.flush()
     flush_all(engine, sync=True)
     engine.seal()

@@ -2,7 +2,6 @@
 
 import pytest
 
-from engine import Batch
 from engine.errors import DamagedFile
 from engine.rescue.check import check_directory
 from engine.rescue.salvage import salvage_directory
@@ -11,9 +10,7 @@ LINE = b"GET /index.html 200\n"
 
 
 def write(engine, key):
-    batch = Batch()
-    batch.put(key, b"value")
-    engine.write(batch, sync=True)
+    engine.put(key, b"value", sync=True)
 
 
 @pytest.mark.parametrize(("name", "content"), [

@@ -39,9 +39,7 @@ def write_dictionaries(path):
             engine.write(batch)
             engine.flush()
         engine.run_steps()
-        batch = Batch()
-        batch.put(b"user007", ALIKE[b"user007"][0])
-        engine.write(batch)
+        engine.put(b"user007", ALIKE[b"user007"][0])
         engine.flush()
         assert {len(level) for level in engine.version.levels[:2]} == {1}
         assert engine.version.levels[1][0].properties.dictionary_length

@@ -34,9 +34,7 @@ def engine(tmp_path, disk):
         made.write(batch)
         made.seal()
         made.run_steps(kind=None if turn < 2 else "flush")
-    batch = Batch()
-    batch.put(b"key00000", b"in memory")
-    made.write(batch)
+    made.put(b"key00000", b"in memory")
     made.cache.shrink_to(0)
     disk.held.clear()
     yield made

@@ -1,22 +1,26 @@
 """Each invariant of the engine fires when a bug breaks it, before anything is lost. Damage stays damage."""
 
 import os
+import shutil
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 from google_crc32c import value as crc32c
 
-from engine import Record
+from engine import Options, Record
 from engine.errors import BrokenInvariant, DamagedFile
 from engine.files.disk_faulty import FaultyDisk
 from engine.files.version import Version
 from engine.steps import flush, picker, schedule, spill
+from engine.steps.invariants import check_stored_keys
 from engine.steps.picker import Choice
 from engine.tables import writer
 from tests.engine.conftest import SMALL
 from tests.engine.ingesting import incoming, ingest
 
 OPTIONS = replace(SMALL, compression_level=0, level0_tables_trigger=4, level0_tables_slowdown=5)
+RELEASED = sorted(Path(__file__).parents[1].glob("e2e/released/*/*.tar.xz"))
 COMMITTED = dict.fromkeys([b"a", b"c", b"e", b"g", b"b", b"f", b"d", b"logged"], b"value")
 
 
@@ -197,3 +201,18 @@ def test_disorder_in_a_stored_table_is_damage(engine, monkeypatch, damaged):
     assert caught.value.path == tables[0].path and set(os.listdir(engine.path)) == files
     engine.put(b"later", b"")
     engine.flush()
+
+
+@pytest.mark.long
+def test_the_folders_of_all_releases_keep_the_invariants(open_engine, tmp_path, monkeypatch):
+    for number, archive in enumerate(RELEASED):
+        shutil.unpack_archive(archive, tmp_path / str(number))
+    folders = [current.parent for current in tmp_path.rglob("CURRENT")]
+    assert len(folders) > len(RELEASED) > 0
+    for folder in folders:
+        with open_engine(folder, Options()) as engine, monkeypatch.context() as patch:
+            engine.put(b"later", b"")
+            engine.flush()
+            for table in engine.version.tables():
+                check_stored_keys(table, OPTIONS)
+            run(engine, compaction(engine, patch, 1, engine.version.tables()))

@@ -12,12 +12,6 @@ from engine.log.reader import LogReader
 from engine.log.writer import segment_header
 
 
-def put(engine, key, value, sync=False):
-    batch = Batch()
-    batch.put(key, value)
-    engine.write(batch, sync=sync)
-
-
 def keys(engine):
     return [record.key for record in engine.scan()]
 
@@ -39,7 +33,7 @@ def crashed(open_engine, tmp_path):
     def make(count, sync_after=()):
         engine = open_engine(tmp_path / "source")
         for i in range(count):
-            put(engine, b"key%03d" % i, b"value%d" % i * 20, sync=i in sync_after)
+            engine.put(b"key%03d" % i, b"value%d" % i * 20, sync=i in sync_after)
         target = tmp_path / "data"
         shutil.copytree(tmp_path / "source", target)
         return target, log_of(target)
@@ -53,7 +47,7 @@ def test_one_batch_is_one_frame(open_engine, tmp_path):
     for i in range(10):
         batch.put(b"%d" % i, b"x")
     engine.write(batch)
-    put(engine, b"a", b"b")
+    engine.put(b"a", b"b")
     frames = frames_of(log_of(engine.path))
     assert [frame.sequence for frame in frames] == [1, 11]
 
@@ -85,7 +79,7 @@ def test_a_torn_tail_is_cut_and_reported(crashed, open_engine, lost):
     assert keys(engine) == [b"key%03d" % i for i in range(19)]
     (report,) = engine.reports
     assert log in report and "cut off" in report
-    put(engine, b"more", b"x")
+    engine.put(b"more", b"x")
     engine.close()
     engine = open_engine(path)
     assert engine.reports == [] and len(keys(engine)) == 20
@@ -131,7 +125,7 @@ def test_damage_in_the_middle_names_file_and_offset(crashed, open_engine):
 
 def test_damage_to_a_synced_last_frame_after_a_clean_close(open_engine):
     engine = open_engine()
-    put(engine, b"a", b"x" * 100)
+    engine.put(b"a", b"x" * 100)
     engine.close()
     log = log_of(engine.path)
     content = bytearray(open(log, "rb").read())
@@ -182,30 +176,9 @@ def test_a_segment_that_was_just_begun_may_be_empty(crashed, open_engine):
     assert len(keys(engine)) == 5
 
 
-def test_a_missing_segment_is_damage(open_engine, small):
-    engine = open_engine()
-    put(engine, b"a", b"1", sync=True)
-    engine.close()
-    first = log_of(engine.path)
-    engine = open_engine()
-    put(engine, b"b", b"1", sync=True)
-    engine.close()
-    engine = open_engine()
-    put(engine, b"c", b"1", sync=True)
-    second = sorted(n for n in os.listdir(engine.path) if n.endswith(".log"))[1]
-    engine.close()
-    os.rename(f"{engine.path}/{second}", f"{engine.path}/aside")
-    with pytest.raises(DamagedFile, match="missing"):
-        open_engine()
-    os.rename(f"{engine.path}/aside", f"{engine.path}/{second}")
-    os.unlink(first)
-    with pytest.raises(DamagedFile, match="not there"):
-        open_engine()
-
-
 def test_restarts_do_not_pile_up_segments(open_engine):
     engine = open_engine()
-    put(engine, b"a", b"1")
+    engine.put(b"a", b"1")
     engine.close()
     for _ in range(5):
         open_engine().close()
@@ -214,11 +187,11 @@ def test_restarts_do_not_pile_up_segments(open_engine):
 
 def test_a_segment_without_records_stays_while_the_next_one_stands_on_it(open_engine, tmp_path):
     engine = open_engine(tmp_path / "first")
-    put(engine, b"a", b"1", sync=True)
+    engine.put(b"a", b"1", sync=True)
     engine.close()
     engine = open_engine(tmp_path / "first")  # its own segment stays without records,
     assert engine.seal()                      # and the next one starts where that ends
-    put(engine, b"b", b"2", sync=True)
+    engine.put(b"b", b"2", sync=True)
     shutil.copytree(tmp_path / "first", tmp_path / "killed")
     for _ in range(3):
         engine = open_engine(tmp_path / "killed")
@@ -229,16 +202,16 @@ def test_a_segment_without_records_stays_while_the_next_one_stands_on_it(open_en
 
 def test_a_segment_whose_only_frame_was_torn_takes_its_place_in_the_log(open_engine, tmp_path):
     engine = open_engine(tmp_path / "0")
-    put(engine, b"a", b"1", sync=True)
+    engine.put(b"a", b"1", sync=True)
     engine.close()
     for i in range(1, 4):
         engine = open_engine(tmp_path / f"{i - 1}")
-        put(engine, b"torn", b"0")
+        engine.put(b"torn", b"0")
         shutil.copytree(tmp_path / f"{i - 1}", tmp_path / f"{i}")
         os.truncate(log_of(tmp_path / f"{i}"), 40)
         engine = open_engine(tmp_path / f"{i}")
         assert len(engine.reports) == 1
-        put(engine, b"%d" % i, b"2", sync=True)
+        engine.put(b"%d" % i, b"2", sync=True)
         engine.close()
         for _ in range(3):
             engine = open_engine(tmp_path / f"{i}")

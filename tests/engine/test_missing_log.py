@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from engine import Batch, Engine
+from engine import Engine
 from engine.errors import DamagedFile
 from engine.files.disk import Disk
 from engine.log.reader import LogReader
@@ -18,9 +18,7 @@ COUNT = 60
 
 def fill(engine, first, count=COUNT):
     for i in range(first, first + count):
-        batch = Batch()
-        batch.put(b"%04d" % i, b"value %d " % i * 5)
-        engine.write(batch, sync=True)
+        engine.put(b"%04d" % i, b"value %d " % i * 5, sync=True)
 
 
 @pytest.fixture

@@ -1,32 +1,33 @@
 """A folder opens that an earlier release wrote to while another thread sealed its memtable."""
 
 import os
+from struct import pack_into
 
 import pytest
+from google_crc32c import value as crc32c
 
-from engine.entries.record import Record
 from engine.errors import DamagedFile
 from engine.files.disk import Disk
 from engine.log.reader import LogReader
 from engine.log.renumbering import renumbered
 from engine.rescue.check import check_directory
-from engine.workplace import Workplace
 
 
 @pytest.fixture
-def folder(open_engine, tmp_path, monkeypatch):
-    engine, make_log = open_engine(tmp_path / "data"), Workplace.make_log
-
-    def write_and_make_log(*arguments):
-        engine.put_record(Record(b"during", b"2", 1, 0))
-        return make_log(*arguments)
-
+def folder(open_engine, tmp_path):
+    """The first frame after the flush has the number of the last write before it."""
+    engine = open_engine(tmp_path / "data")
     engine.put(b"before", b"1")
-    with monkeypatch.context() as patch:
-        patch.setattr(Workplace, "make_log", write_and_make_log)
-        engine.flush()
+    engine.put(b"during", b"2")
+    engine.flush()
     engine.put(b"after", b"3")
     engine.close()
+    [segment] = (tmp_path / "data").glob("*.log")
+    first, second = reader_of(tmp_path / "data")
+    content = bytearray(segment.read_bytes())
+    pack_into("<Q", content, first.offset + 8, first.sequence - 1)
+    pack_into("<I", content, first.offset, crc32c(bytes(content[first.offset + 4:second.offset])))
+    segment.write_bytes(content)
     return tmp_path / "data"
 
 

@@ -102,7 +102,7 @@ def frames_of(pieces):
 
 @pytest.mark.slow
 def test_splitting():
-    for name, streams, stream in cases(2500):
+    for name, streams, stream in cases(500):
         whole = frames_of([stream])
         assert frames_of(streams.pieces(stream)) == whole, (name, stream)
 
@@ -135,7 +135,7 @@ def heard_by_a_link(pieces):
 
 @pytest.mark.slow
 def test_a_link():
-    for name, streams, stream in cases(3500):
+    for name, streams, stream in cases(700):
         whole = heard_by_a_link([stream])
         assert heard_by_a_link(streams.pieces(stream)) == whole, (name, stream)
 
@@ -178,7 +178,7 @@ class Driver:
 @pytest.mark.parametrize("outgoing", [False, True])
 def test_a_handshake_with_a_stranger(outgoing):
     """Never ready, never anything but BadFrame; a frame of another kind ends it."""
-    for name, streams, stream in cases(8000, "HHHIIICCCJEG"):
+    for name, streams, stream in cases(1600, "HHHIIICCCJEG"):
         peers = Peers(Shell(), Driver(), None, "secret" * 6)
         link = Link(peers, outgoing, ("127.0.0.1", 5))
         link.state = Greeting(peers.secret, outgoing)

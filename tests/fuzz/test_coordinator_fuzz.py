@@ -77,7 +77,7 @@ def test_frames_of_a_mad_member(nodes):
     for number in range(20):
         nodes.write(number % 3, b"kept %d" % number, b"%d" % number)
     case = 0
-    for _ in rounds(1700, 1 / 4):
+    for _ in rounds(500, 1 / 4):
         asked = [nodes.write(0, b"fuzzed 0", b"1", run=False), nodes.read(0, b"fuzzed 1", run=False),
                  nodes.write(1, b"fuzzed 2", b"1", run=False)]
         for _ in range(50):

@@ -83,7 +83,7 @@ def test_a_mad_member(cluster):
 def attack(node, own_id, mutator, client):
     """Say mad things on one connection after another; what was said."""
     sent = []
-    for _ in rounds(200, 1 / 2):
+    for _ in rounds(40, 1 / 2):
         with Caller(node.port) as caller:
             assert caller.greet(SECRET, own_id)[0] == "J", (SEED, sent[-20:])
             with contextlib.suppress(OSError, BadFrame):

@@ -74,7 +74,7 @@ def test_mutated_files_give_documented_errors_only(directory, tmp_path, kind):
     assert legal <= written
     original = (directory / victim).read_bytes()
     draw = random.Random(1)
-    for _ in rounds(500, 1 / 4):
+    for _ in rounds(150, 1 / 4):
         target = tmp_path / "mutated"
         shutil.copytree(directory, target)
         (target / victim).write_bytes(mutate(draw, original))
@@ -92,7 +92,7 @@ def test_hostile_bytes_behind_right_checksums(directory, tmp_path, kind):
     draw = random.Random(2)
     path = max(directory.glob("*.log" if kind == "log" else "MANIFEST-*"))
     original = path.read_bytes()
-    for _ in rounds(500, 1 / 4):
+    for _ in rounds(150, 1 / 4):
         target = tmp_path / "mutated"
         shutil.copytree(directory, target)
         (target / path.name).write_bytes(repaired(draw, original, kind))

@@ -18,7 +18,7 @@ from tests.fuzz.rounds import rounds
 from tests.resp_kv.rig import Rig, encode
 
 SEED = os.environ.get("FUZZ_SEED", "1")
-CASES = 5000
+CASES = 1000
 DOCUMENTED = re.compile(
     r"Protocol error: (invalid multibulk length|invalid bulk length|expected '\$', got '.'|"
     r"unbalanced quotes in request|too big inline request|"

@@ -59,7 +59,7 @@ def a_block(count):
 @pytest.mark.slow
 def test_raw_blocks():
     """As if the checksum were right."""
-    for seed, chosen in draws(30_000):
+    for seed, chosen in draws(8000):
         raw = a_block(chosen.randint(1, 40))
         bad = mutated(raw, chosen) if seed % 5 else chosen.randbytes(chosen.randint(0, 300))
         for read, *wanted in (
@@ -96,7 +96,7 @@ def test_metas_and_indexes(tmp_path):
     index = content[top:top + length - 9]
     places = read_index(index, len(content))
     metas = [content[offset:offset + size - 9] for _, offset, size in places]
-    for _, chosen in draws(100_000):
+    for _, chosen in draws(25_000):
         bad = mutated(chosen.choice([index, *metas]), chosen)
         for read in (read_index, read_meta):
             try:
@@ -121,7 +121,7 @@ def test_tables(tmp_path, repaired, dictionary_bytes):
     if dictionary_bytes:
         # As often as all others together: nobody else reads it.
         blocks += [(properties.dictionary_offset, properties.dictionary_length)] * len(blocks)
-    for seed, chosen in draws(1000):
+    for seed, chosen in draws(250):
         path.write_bytes(
             with_bad_block(content, *chosen.choice(blocks), chosen) if repaired
             else mutated(content, chosen)

@@ -21,6 +21,7 @@ from cluster.versions.joining import (
     without_ripe,
 )
 from cluster.versions.successor import is_successor
+from tests.sizes import long
 
 TICKS = 1 << 16                # timestamps a millisecond
 NEVER_COVERED = 1 << 62
@@ -261,9 +262,10 @@ def found_in(count, strings, broken=()):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("strings", [False, True], ids=["hashes and lists", "strings and two types"])
-def test_replicas_agree_and_forget_nothing(strings):
-    report = found_in(1000, strings)
-    assert +report - Counter({"deleted unseen": 26}) == {}
+@pytest.mark.parametrize("count", [250, long(1000)])
+def test_replicas_agree_and_forget_nothing(strings, count):
+    report = found_in(count, strings)
+    assert +report - Counter({"deleted unseen": 26 * count // 1000}) == {}
 
 
 @pytest.mark.slow

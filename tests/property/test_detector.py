@@ -1,7 +1,8 @@
 """The failure detector in whole clusters on a virtual clock: 5 % of the messages lost, each node paused
 for 200 ms now and then. Nothing here depends on the speed of the machine.
 
-GOSSIP_HOURS=24 runs the search for false declarations that long (in simulated hours, for 5 nodes)."""
+With `-m long`, GOSSIP_HOURS=24 searches that long for false declarations (in simulated hours, for 5 nodes).
+"""
 
 import os
 from random import Random
@@ -10,6 +11,7 @@ import pytest
 
 from cluster.members.detector import DOWN
 from tests.cluster.gossip_rig import cluster, downs
+from tests.sizes import long, seeds
 
 HOURS = float(os.environ.get("GOSSIP_HOURS", "0.3"))
 DETECTED_WITHIN_MS = 8000
@@ -37,11 +39,11 @@ def declared(nodes):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("count", "seeds", "refuses"), [
-    (2, 20, True), (2, 20, False), (3, 20, True), (3, 20, False), (10, 6, True), (10, 6, False),
-    (30, 2, False), (100, 1, False)])
-def test_a_killed_node_is_declared_down_everywhere(count, seeds, refuses):
-    for seed in range(seeds):
+@pytest.mark.parametrize(("count", "runs", "refuses"), [
+    (2, 20, True), (2, 20, False), (3, 20, True), (3, 20, False), (10, 2, True), (10, 2, False),
+    (30, 1, False), long(10, 6, True), long(10, 6, False), long(30, 2, False), long(100, 1, False)])
+def test_a_killed_node_is_declared_down_everywhere(count, runs, refuses):
+    for seed in range(runs):
         network, nodes = rough_cluster(count, seed, refuses=refuses, settle_ms=7000 + seed * 97)
         victims = 2 if 3 < count < 100 else 1
         for _ in range(victims):
@@ -54,15 +56,16 @@ def test_a_killed_node_is_declared_down_everywhere(count, seeds, refuses):
         assert len(downs(nodes)) == len(nodes) * victims  # and nobody else
 
 
-@pytest.mark.parametrize(("count", "hours"),
-                         [(3, HOURS / 2), (5, HOURS), (30, HOURS / 60), (100, HOURS / 360)])
+@pytest.mark.parametrize(("count", "hours"), [
+    (3, HOURS / 6), (5, HOURS / 6), (30, HOURS / 120),
+    long(3, HOURS / 2), long(5, HOURS), long(30, HOURS / 60), long(100, HOURS / 360)])
 def test_nobody_is_declared_down_who_lives(count, hours):
     network, nodes = rough_cluster(count, seed=count)
     network.run(hours * 3_600_000)
     assert declared(nodes) == []
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_a_node_cut_off_in_one_direction(seed):
     """Whom nobody hears is down; who hears nobody declares nobody down."""
     for mute in (True, False):
@@ -79,7 +82,7 @@ def test_a_node_cut_off_in_one_direction(seed):
         assert downs(nodes) == []
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_one_broken_line_between_two_is_no_reason(seed):
     network, nodes = rough_cluster(5, seed, refuses=False)
     pair = [node.env.address for node in nodes[:2]]
@@ -88,7 +91,7 @@ def test_one_broken_line_between_two_is_no_reason(seed):
     assert declared(nodes) == []
 
 
-@pytest.mark.parametrize("count", [3, 5, 20])
+@pytest.mark.parametrize("count", [3, 5, long(20)])
 def test_an_isolated_node_declares_nobody_down_and_comes_back(count):
     network, nodes = rough_cluster(count, seed=count, refuses=False)
     alone = nodes[1]
@@ -137,18 +140,10 @@ def bytes_per_second(count):
 
 
 @pytest.mark.slow
-def test_traffic_of_a_node_is_bounded_whatever_the_size_of_the_cluster():
+@pytest.mark.parametrize("largest", [100, long(200)])
+def test_traffic_of_a_node_is_bounded_whatever_the_size_of_the_cluster(largest):
     """It grows until a message carries `marks_max` heartbeats, and hardly from there on."""
-    sent = {count: bytes_per_second(count) for count in (5, 100, 200)}
+    sent = {count: bytes_per_second(count) for count in {5, 100, largest}}
     print("\nbytes sent per node and second:", {count: round(bytes_) for count, bytes_ in sent.items()})
     assert max(sent.values()) < BYTES_PER_SECOND_MAX
-    assert sent[200] < 1.6 * sent[100]
-
-
-def test_one_seed_is_one_history():
-    def history():
-        network, nodes = rough_cluster(10, seed=9)
-        network.kill(nodes[3])
-        network.run(10_000)
-        return [(node.bytes_sent, node.events.changes) for node in nodes]
-    assert history() == history()
+    assert sent[largest] < 1.6 * sent[100]

@@ -8,6 +8,7 @@ from random import Random
 import pytest
 
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes, parsed
+from tests.sizes import seeds
 
 SEEDS = int(os.environ.get("FLUSH_SEEDS", 12))
 ROUNDS = 12
@@ -47,7 +48,7 @@ class Run:
         self.nodes.pass_ms(1)
 
 
-@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("seed", seeds(SEEDS, 4))
 def test_no_field_outlives_a_flush(tmp_path, seed):
     run = Run(tmp_path, seed)
     for _ in range(ROUNDS):

@@ -10,9 +10,10 @@ from resp_kv.shell.counting import counter, running
 from resp_kv.shell.storage import store
 from resp_kv.shell.storage.visibility import WINNER_DEADLINES
 from tests.resp_kv.rig import Rig
+from tests.sizes import seeds
 
 STEPS = 400
-SEEDS = [*range(4), *[pytest.param(seed, marks=pytest.mark.long) for seed in range(4, 40)]]
+SEEDS = seeds(40, 4)
 
 
 class History:

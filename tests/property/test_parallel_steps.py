@@ -8,6 +8,7 @@ import pytest
 
 from engine import Batch, Engine, Options
 from engine.files.disk_faulty import FaultyDisk
+from tests.sizes import seeds
 
 OPTIONS = Options(
     memtable_bytes=256 << 10, log_bytes_max=1 << 20, log_reserve_bytes=4 << 10,
@@ -108,7 +109,7 @@ class Run:
                 assert one.properties.greatest_key < other.properties.least_key
 
 
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", seeds(12, 3))
 def test_any_order_of_steps(tmp_path, seed):
     run = Run(tmp_path, seed)
     doings = [run.write] * 6 + [run.take] * 5 + [run.run_one] * 4 + [run.finish_one] * 4

@@ -16,11 +16,13 @@ import pytest
 from cluster.placement.claim import Member, claim
 from cluster.placement.shares import capped_shares, replica_shares
 from cluster.placement.spread import Spread
+from tests.sizes import long
 
 WEIGHTS = (0.5, 1, 1, 1, 2, 4)
 GRANULARITY = 2
 SEEDS = int(os.environ.get("PLACEMENT_SEEDS", "200"))  # each is three memberships
 ROOMY = 0.7
+SIZES = pytest.mark.parametrize("count", [SEEDS // 5, long(SEEDS)])
 
 
 class Draw:
@@ -165,14 +167,16 @@ def check_moves(seeds, members_max, plain):
 
 
 @pytest.mark.slow
-def test_plain_memberships():
+@SIZES
+def test_plain_memberships(count):
     """One data centre, each server in a rack of its own or all in one."""
-    check_moves(range(SEEDS), 16, True)
+    check_moves(range(count), 16, True)
 
 
 @pytest.mark.slow
-def test_racks_and_data_centres():
-    check_moves(range(SEEDS), 16, False)
+@SIZES
+def test_racks_and_data_centres(count):
+    check_moves(range(count), 16, False)
 
 
 @pytest.mark.slow

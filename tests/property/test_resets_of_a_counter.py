@@ -14,6 +14,7 @@ from random import Random
 import pytest
 
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes, Pending, parsed
+from tests.sizes import seeds
 
 ERA = 1_000_000
 SEEDS = int(os.environ.get("RESET_SEEDS", 12))
@@ -119,7 +120,7 @@ def anomalies(operations):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(SEEDS))
+@pytest.mark.parametrize("seed", seeds(SEEDS, 3))
 @pytest.mark.parametrize("leader", ["with a lease", "without a lease", "changing"])
 def test_no_reset_is_lost(tmp_path, leader, seed):
     operations = Run(tmp_path, seed, leader).play()

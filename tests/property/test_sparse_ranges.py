@@ -8,8 +8,9 @@ from resp_kv.shell.counting import sparse_ranges
 from resp_kv.shell.storage.visibility import WINNER_DEADLINES
 from tests.property.test_key_counts import History
 from tests.resp_kv.rig import Rig, encode, rig  # noqa: F401
+from tests.sizes import seeds
 
-SEEDS = [*range(4), *[pytest.param(seed, marks=pytest.mark.long) for seed in range(4, 40)]]
+SEEDS = seeds(40, 4)
 
 
 class ScannedHistory(History):

@@ -38,6 +38,7 @@ from cluster.versions.state import (
     winner_row,
 )
 from cluster.versions.told import context_of, written_context
+from tests.sizes import long
 
 RUNS = int(os.environ.get("VERSION_RUNS", "10000"))
 STEPS = 24
@@ -192,18 +193,23 @@ def histories(runs, entries_max=None, steps=STEPS):
             raise AssertionError(f"History({seed}, {entries_max}).run({steps}): {error}") from error
 
 
-def test_siblings_are_exactly_those_of_the_explicit_history():
+@pytest.fixture(params=[RUNS // 5, long(RUNS)])
+def runs(request):
+    return request.param
+
+
+def test_siblings_are_exactly_those_of_the_explicit_history(runs):
     several = conflicts = 0
-    for _, history in histories(RUNS):
+    for _, history in histories(runs):
         count = len(history.replicas[0][0].siblings)
         several += count > 1
         conflicts += any(len(state.siblings) > 2 for state in history.states())
-    assert several > RUNS // 20 and conflicts > RUNS // 20     # the runs are worth something
+    assert several > runs // 20 and conflicts > runs // 20     # the runs are worth something
 
 
 @pytest.mark.parametrize("entries_max", [0, 1, 2, 3])
-def test_pruned_clocks_lose_nothing(entries_max):
-    for _ in histories(RUNS // 20, entries_max, steps=40):
+def test_pruned_clocks_lose_nothing(runs, entries_max):
+    for _ in histories(runs // 20, entries_max, steps=40):
         pass
 
 
@@ -218,8 +224,8 @@ def annotated(history, states):
 
 
 @pytest.mark.parametrize("entries_max", [None, 2])
-def test_merge_is_commutative_associative_and_idempotent(entries_max):
-    for _, history in histories(RUNS // 10, entries_max):
+def test_merge_is_commutative_associative_and_idempotent(runs, entries_max):
+    for _, history in histories(runs // 10, entries_max):
         reached = list(annotated(history, history.states()))
         for _ in range(10):
             one, two, three = history.draw.choices(reached, k=3)
@@ -230,8 +236,8 @@ def test_merge_is_commutative_associative_and_idempotent(entries_max):
 
 
 @pytest.mark.parametrize("entries_max", [None, 3])
-def test_what_is_reached_survives_bytes(entries_max):
-    for _, history in histories(RUNS // 10, entries_max):
+def test_what_is_reached_survives_bytes(runs, entries_max):
+    for _, history in histories(runs // 10, entries_max):
         for state in annotated(history, history.states()):
             text = encode(state)
             assert decode(text) == state and encode(decode(text)) == text
@@ -247,8 +253,8 @@ def test_what_is_reached_survives_bytes(entries_max):
 
 
 @pytest.mark.parametrize("entries_max", [0, 1, 2, 5])
-def test_pruning_only_ever_covers_less(entries_max):
-    for _, history in histories(RUNS // 20):
+def test_pruning_only_ever_covers_less(runs, entries_max):
+    for _, history in histories(runs // 20):
         one, two = history.draw.choices(history.states(), k=2)
         short = prune(one, entries_max)
         check(short)
@@ -304,9 +310,9 @@ def mutate(draw, text):
     return bytes(text)
 
 
-def test_hostile_states_are_damaged_or_sound():
+def test_hostile_states_are_damaged_or_sound(runs):
     sound = 0
-    for seed, history in histories(RUNS // 20):
+    for seed, history in histories(runs // 20):
         draw = random.Random(seed)
         for state in history.states():
             text = mutate(draw, encode(state))
@@ -321,8 +327,8 @@ def test_hostile_states_are_damaged_or_sound():
     assert sound > 0
 
 
-def test_hostile_winners_are_damaged_or_within_the_bytes():
-    for seed, history in histories(RUNS // 20):
+def test_hostile_winners_are_damaged_or_within_the_bytes(runs):
+    for seed, history in histories(runs // 20):
         draw = random.Random(seed)
         for state in history.states():
             text = mutate(draw, encode(state))
@@ -346,8 +352,8 @@ def test_noise_is_no_state_and_no_context(text):
         pass
 
 
-def test_hostile_contexts_are_refused():
-    for seed, history in histories(RUNS // 40):
+def test_hostile_contexts_are_refused(runs):
+    for seed, history in histories(runs // 40):
         draw = random.Random(seed)
         for text, _ in history.contexts:
             changed = mutate(draw, text)

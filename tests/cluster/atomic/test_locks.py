@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.atomic.locks import PASSES_MAX, WAITERS_MAX, Locks
+from tests.sizes import seeds
 
 
 class Command:
@@ -203,7 +204,7 @@ def test_no_later_command_gets_a_claimed_key(locks, seed):
 
 
 @pytest.mark.parametrize("claiming_share", [0, 0.3])
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", seeds(20, 5))
 def test_no_deadlock_no_shared_key_and_no_long_wait(env, locks, seed, claiming_share):
     """Twelve clients send commands of one to three keys, and some give up. Beside claims, some count as
     having arrived earlier."""

@@ -1,21 +1,14 @@
 """One Deadline bounds all waits of a command, and only work puts it off."""
 
-from contextlib import closing
 
 import pytest
 
 from cluster.bus.deadline import new_deadline
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import QUORUM
-from tests.cluster.nodes import Asked, Nodes
+from tests.cluster.nodes import Asked
 
 TIMEOUT_MS, READ_TIMEOUT_MS, SPAN_MS = 2000, 5000, 5500
-
-
-@pytest.fixture
-def nodes(tmp_path):
-    with closing(Nodes(tmp_path, 3)) as made:
-        yield made
 
 
 def parts_of(nodes):

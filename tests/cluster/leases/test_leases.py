@@ -23,13 +23,6 @@ from tests.cluster.tasks import execution_of
 LEASE_MS = 400
 
 
-@pytest.fixture
-def nodes(tmp_path):
-    nodes = Nodes(tmp_path, 3)
-    yield nodes
-    nodes.close()
-
-
 def with_holder(nodes, *keys):
     """Node 0 coordinates, and has written these keys while others had given it a lease."""
     nodes.write(0, b"first", b"v")

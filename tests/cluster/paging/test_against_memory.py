@@ -85,6 +85,7 @@ def compare(tmp_path, kind, cache_bytes, seed, steps):
         node.rig.close()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("cache_bytes", [0, 60_000])
 @pytest.mark.parametrize("kind", TYPES)
 def test_random_commands(tmp_path, tiny_pages, kind, cache_bytes):

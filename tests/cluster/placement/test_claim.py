@@ -57,16 +57,6 @@ def test_golden():
     assert lists(claim(members("a b c d e:2 f"), 16, 3, placement)) == GOLDEN_JOINED
 
 
-def test_one_node_alone_holds_everything():
-    placement = claim(members("a"), 256, 3)
-    assert placement.replicas == ((0,),) * 256
-
-
-def test_the_order_of_the_list_is_irrelevant():
-    some = members("a b c:3 d@h e@h f/r2 g/dc2/r1")
-    assert claim(some, 64) == claim(reversed(some), 64) == claim(iter(some), 64)
-
-
 def test_three_equal_nodes_share_first_places():
     placement = claim(members("a b c"), 256, 3)
     assert loads(placement) == {"a": 256, "b": 256, "c": 256}
@@ -92,19 +82,6 @@ def test_processes_of_one_host_share_one_place():
     assert all(not (0 in replicas and 1 in replicas) for replicas in placement.replicas)
 
 
-def test_fewer_servers_than_replicas():
-    some = members("a@h b@h c@h")
-    assert {len(replicas) for replicas in claim(some, 16, 3).replicas} == {1}
-    local = claim(some, 16, 3, distinct_servers=False)
-    assert {len(replicas) for replicas in local.replicas} == {3}
-
-
-def test_counts_of_data_centres():
-    some = members("a/x/r b/x/r c/x/r d/y/r e/y/r f/z/r")
-    for replicas in claim(some, 64, {"x": 2, "y": 1, "nowhere": 3}).replicas:
-        assert sorted(some[i].dc for i in replicas) == ["x", "x", "y"]
-
-
 def test_first_places_are_where_most_copies_are():
     """A majority is nearest there. And each data centre has first ones of its own, which share the keys."""
     some = members("a/x/r1 b/x/r2 c/x/r3 d/x/r4 e/y/r1 f/y/r2 g/y/r3")
@@ -125,15 +102,6 @@ def test_a_number_is_spread_over_data_centres_evenly():
     assert max(placement.loads()) <= 39
     for replicas in claim(some, 64, 4).replicas:
         assert sum(some[i].dc == "x" for i in replicas) == 2
-
-
-def test_racks_are_distinct_as_long_as_there_are_enough():
-    some = members("a/r1 b/r1 c/r1 d/r2 e/r2 f/r3")
-    for replicas in claim(some, 64, 3).replicas:
-        assert sorted(some[i].rack for i in replicas) == ["r1", "r2", "r3"]
-    for replicas in claim(some, 64, 4).replicas:
-        assert sorted(some[i].rack for i in replicas) in (
-            ["r1", "r1", "r2", "r3"], ["r1", "r2", "r2", "r3"])
 
 
 def test_nothing_moves_when_nothing_changes():

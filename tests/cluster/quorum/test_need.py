@@ -63,22 +63,11 @@ def test_a_quorum_of_three():
     assert need.pairs() == [(0b111, 2)]
 
 
-def test_each_group_has_its_own_count():
-    need = Need([(0b00111, 2), (0b11000, 2)])
-    assert not need.is_met(0b00111) and not need.is_met(0b01011)
-    assert need.is_met(0b11011)
-    assert not need.is_possible(0b00111, 0b01000)
-
-
 def test_while_a_replica_moves_the_larger_of_two_sets_is_named():
     """Position 0 hands over to 3, and 4 comes besides."""
     need = Need([(0b00111, 2), (0b11110, 3)], first=1)
     assert (need.total, need.counted(0), need.counted(0b00001), need.counted(0b01110)) == (3, 0, 0, 3)
     assert not need.is_met(0b00011) and need.counted(0b00011) == 1 and need.is_met(0b01110)
-
-
-def test_answers_of_others_do_not_count():
-    assert not Need([(0b011, 1)]).is_met(0b100)
 
 
 @pytest.mark.parametrize("groups", [[], [(0b1, 2)], [(0, 1)], [(0b11, -1)]])

@@ -9,6 +9,7 @@ import pytest
 from tests.cluster.repair.test_old_backups import lose_rounds, prove, purge, read_everywhere
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes, nodes
 from tests.resp_kv.rig import Rig
+from tests.sizes import seeds
 
 __all__ = ["nodes"]
 
@@ -39,7 +40,7 @@ def comparable(command: str, reply: object) -> object:
     return sorted(reply) if command.startswith("SMEMBERS") else reply
 
 
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", seeds(10, 3))
 def test_nothing_comes_back_and_nothing_is_lost(nodes: FaultyNodes, alone: Rig, seed: int) -> None:
     rng = random.Random(seed)
 

@@ -6,14 +6,7 @@ import pytest
 
 from cluster.quorum.levels import ALL
 from tests.cluster.leases.test_leases import asked, with_holder
-from tests.cluster.nodes import Nodes, increment
-
-
-@pytest.fixture
-def nodes(tmp_path):
-    made = Nodes(tmp_path, 3)
-    yield made
-    made.close()
+from tests.cluster.nodes import increment
 
 
 def deliver(nodes, source, target, link=None):

@@ -15,13 +15,6 @@ ALL = [0, 1, 2]
 
 
 @pytest.fixture
-def nodes(tmp_path):
-    made = Nodes(tmp_path, 3)
-    yield made
-    made.close()
-
-
-@pytest.fixture
 def five(tmp_path):
     """Five nodes, of which 1, 3 and 4 hold everything."""
     made = Nodes(tmp_path, 5, [1, 3, 4])

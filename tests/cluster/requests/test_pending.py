@@ -1,9 +1,5 @@
 """Requests under way are found by their number."""
 
-from tests.cluster.requests.test_coordinator import nodes
-
-__all__ = ["nodes"]
-
 
 def test_thousands_under_way_each_get_their_own_answer(nodes):
     """More than there are places for those that are found without a hash."""

@@ -6,17 +6,10 @@ from cluster.bus.wire import frame_of
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import ALL
 from engine.entries.record import Record
-from tests.cluster.nodes import START_MS, Nodes, increment
+from tests.cluster.nodes import START_MS, increment
 
 HOUR_MS = 3_600_000
 AHEAD = START_MS + HOUR_MS << 16
-
-
-@pytest.fixture
-def nodes(tmp_path):
-    made = Nodes(tmp_path, 3)
-    yield made
-    made.close()
 
 
 def find_on_disk(nodes, numbers, key, value, hlc=AHEAD):

@@ -82,18 +82,6 @@ def test_a_deadline_ends_it_and_not_what_comes_after(rig, keys):
     assert rig.run("TTL", "h") == -1
 
 
-def test_copies_and_new_names(rig, keys):
-    write(keys, b"{h}1", a=b"1", b=b"2")
-    rig.run("PEXPIRE", "{h}1", "100")
-    assert rig.run("COPY", "{h}1", "{h}2") == 1
-    assert rig.run("RENAME", "{h}1", "{h}3") == b"OK"
-    assert rig.run("MOVE", "{h}3", "1") == 1
-    write(keys, b"{h}2", a=None)
-    assert fields(keys, b"{h}2") == {b"b": b"2"}
-    assert fields(rig.node.keyspaces[1], b"{h}3") == {b"a": b"1", b"b": b"2"}
-    assert (rig.run("PTTL", "{h}2"), rig.run("EXISTS", "{h}1", "{h}3")) == (100, 0)
-
-
 def test_scan_knows_types(rig, keys):
     write(keys, b"h", a=b"1")
     add(keys, b"s", b"a")

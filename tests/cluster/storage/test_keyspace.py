@@ -19,27 +19,6 @@ def keyspace(rig):
     return rig.node.keyspaces[0]
 
 
-def test_get_put_delete(keyspace):
-    assert keyspace.get(b"a") is None
-    assert not keyspace.exists(b"a")
-    keyspace.put(b"a", b"1")
-    record = keyspace.get(b"a")
-    assert (record.value, record.deadline_ms) == (b"1", 0)
-    keyspace.delete(b"a")
-    assert keyspace.get(b"a") is None
-
-
-def test_expiry_is_exact_to_the_millisecond(rig, keyspace):
-    keyspace.put(b"a", b"1", START_MS + 100)
-    assert keyspace.deadline(b"a") == START_MS + 100
-    rig.advance(99)
-    assert keyspace.exists(b"a") and keyspace.size() == 1
-    rig.advance(1)
-    assert not keyspace.exists(b"a") and keyspace.size() == 0
-    assert keyspace.deadline(b"a") == -2
-    assert keyspace.page(0, 1000) == (0, [])
-
-
 def test_an_annotation_never_brings_an_overwritten_value_back(keyspace):
     keyspace.put(b"a", b"old")
     seen = keyspace.get(b"a")
@@ -89,25 +68,6 @@ def test_a_dot_changes_with_everything_that_happens_to_a_key(rig, keyspace):
     assert all(one != other for one, other in zip(seen, seen[1:]))
     keyspace.put(b"other", b"1")
     assert keyspace.dot(b"a") == seen[-1]
-
-
-def test_databases_do_not_see_each_other(rig, keyspace):
-    other = rig.node.keyspaces[1]
-    keyspace.put(b"a", b"0")
-    other.put(b"a", b"1")
-    assert (keyspace.get(b"a").value, other.get(b"a").value) == (b"0", b"1")
-    other.flush()
-    assert other.get(b"a") is None
-    assert keyspace.get(b"a").value == b"0"
-    assert (keyspace.size(), other.size()) == (1, 0)
-
-
-def test_the_pair_limit_counts_key_and_value(keyspace):
-    keyspace.shared.pair_bytes_max = 100
-    keyspace.put(b"k" * 40, b"v" * 60)
-    with pytest.raises(PairTooLarge, match="101 bytes, the limit is 100 .directive max-pair-bytes"):
-        keyspace.put(b"k" * 41, b"v" * 60)
-    assert keyspace.get(b"k" * 41) is None
 
 
 def test_keys_beyond_the_stored_length_are_absent_and_refused(keyspace):

@@ -116,21 +116,6 @@ def test_a_plain_write_that_comes_late_is_beside_a_causal_one(nodes):
     assert {sibling.value for sibling in nodes.state(0, b"a").siblings} == {b"plain", b"causal"}
 
 
-def test_a_causal_write_that_has_seen_it_replaces_it(nodes):
-    first = plain(3, b"1")
-    send(nodes, first)
-    assert send(nodes, causal(5, b"2", over=first)) == TAKEN
-    assert [sibling.value for sibling in nodes.state(0, b"a").siblings] == [b"2"]
-
-
-def test_two_that_have_not_seen_each_other_are_siblings(nodes):
-    send(nodes, causal(5, b"mine", ONE))
-    send(nodes, causal(4, b"yours", OTHER))
-    state = nodes.state(0, b"a")
-    assert state == merge(causal(5, b"mine", ONE), causal(4, b"yours", OTHER))
-    assert len(state.siblings) == 2 and nodes.value(0, b"a") == b"mine"
-
-
 def test_an_annotation_of_an_overwritten_version_does_nothing(nodes):
     old = plain(3, b"old")
     send(nodes, plain(5, b"new"))

@@ -35,16 +35,6 @@ def test_keys_and_values_are_copied_from_any_buffer(engine):
     assert (record.value, record.deadline_ms) == (b"val", 5)
 
 
-@pytest.mark.parametrize("wrong", ["text", 7, None])
-def test_what_has_no_bytes_is_refused_and_leaves_the_batch_as_it_was(wrong):
-    batch = Batch()
-    for write in (lambda: batch.put(wrong, b""), lambda: batch.put(b"", wrong),
-                  lambda: batch.delete(wrong), lambda: batch.delete_range(b"", wrong)):
-        with pytest.raises(TypeError):
-            write()
-    assert len(batch) == 0
-
-
 def test_a_batch_can_be_written_again_and_cleared(engine):
     batch = Batch()
     batch.put(b"a", b"x" * 100_000)
@@ -56,12 +46,6 @@ def test_a_batch_can_be_written_again_and_cleared(engine):
     batch.clear()
     engine.write(batch)
     assert len(batch) == 0 and len(engine.get(b"a").value) == 100_000
-
-
-def test_only_a_batch_is_written(engine):
-    for wrong in (None, [], "batch"):
-        with pytest.raises(TypeError):
-            engine.write(wrong)
 
 
 def test_has_room_until_the_engine_is_closed(tmp_path):

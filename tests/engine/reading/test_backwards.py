@@ -7,6 +7,7 @@ import pytest
 from engine import Batch
 from engine.errors import DamagedFile
 from engine.files.file_names import table_name
+from tests.sizes import seeds
 
 
 def fill(engine, count, seed):
@@ -30,7 +31,7 @@ def mirror(engine, start=b"", end=b""):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_the_mirror_of_a_forward_scan(open_engine, seed):
     engine = open_engine()
     for part in range(4):

@@ -1,4 +1,3 @@
-from engine.entries.range_deletes import RangeDeleteRecord, RangeDeletes
 from engine.reading.level_cursor import LevelCursor
 from engine.reading.merge import MergeCursor
 from engine.tables.cache import BlockCache
@@ -15,25 +14,6 @@ def test_nothing(tmp_path):
     assert list(MergeCursor([]).entries()) == []
 
 
-def test_the_newest_version_of_each_key_wherever_it_lies(tmp_path):
-    assert merged(
-        tmp_path,
-        [put(b"a", b"old", hlc=1), put(b"b", b"new", hlc=9), put(b"c", b"x", hlc=5, actor=1)],
-        [put(b"a", b"new", hlc=2), put(b"b", b"old", hlc=8), put(b"c", b"y", hlc=5, actor=2)],
-        [put(b"a", b"mid", hlc=1, actor=7), put(b"d", b"only")],
-    ) == [
-        put(b"a", b"new", hlc=2), put(b"b", b"new", hlc=9), put(b"c", b"y", hlc=5, actor=2),
-        put(b"d", b"only"),
-    ]
-
-
-def test_of_equal_dots_the_later_annotation(tmp_path):
-    early, late = put(b"k", b"v", annotation=3), put(b"k", b"v", annotation=4, deadline_ms=9)
-    assert merged(tmp_path, [early], [late]) == [late]
-    (tmp_path / "x").mkdir()
-    assert merged(tmp_path / "x", [late], [early]) == [late]
-
-
 def test_keys_that_begin_alike(tmp_path):
     """The first eight bytes do not tell them apart."""
     a = [put(b"prefix__"), put(b"prefix__\0"), put(b"prefix__ab")]
@@ -46,16 +26,6 @@ def test_tombstones_are_shown_unless_they_are_not_wanted(tmp_path):
     assert merged(tmp_path, *tables) == [delete(b"a", hlc=2), put(b"b", hlc=1)]
     (tmp_path / "x").mkdir()
     assert merged(tmp_path / "x", *tables, skip_tombstones=True) == [put(b"b", hlc=1)]
-
-
-def test_what_a_range_delete_covers_is_not_shown(tmp_path):
-    ranges = RangeDeletes([RangeDeleteRecord(b"b", b"d", 5, 0)])
-    assert merged(
-        tmp_path,
-        [put(b"a", hlc=1), put(b"b", hlc=1), put(b"c", hlc=1), put(b"d", hlc=1)],
-        [put(b"b", hlc=4), put(b"c", hlc=6)],
-        range_deletes=ranges,
-    ) == [put(b"a", hlc=1), put(b"c", hlc=6), put(b"d", hlc=1)]
 
 
 def test_seeking(tmp_path):

@@ -7,6 +7,7 @@ import pytest
 
 from engine import Engine, Options
 from engine.entries.record import DELETE, Record
+from tests.sizes import seeds
 
 KIB = 1 << 10
 SMALL = Options(memtable_bytes=1 << 20, block_cache_bytes=2 << 20, log_reserve_bytes=0)
@@ -179,7 +180,7 @@ class Twin:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_against_a_dict(tmp_path, seed):
     """Puts, deletes, late versions, EXPIRE, range deletes, steps in a thread, restarts, while it is full."""
     twin = Twin(seed)

@@ -1,6 +1,5 @@
 import pytest
 
-from engine.entries.batch import Batch
 from engine.errors import DamagedFile, DirectoryInUse, EngineError
 from engine.rescue.check import DamagedDirectory, check_directory, check_table, dump_file
 from tests.engine.table_rig import delete, many, put, write_table
@@ -10,9 +9,7 @@ from tests.engine.table_rig import delete, many, put, write_table
 def directory(open_engine, tmp_path):
     engine = open_engine()
     for i in range(2000):
-        batch = Batch()
-        batch.put(b"key%05d" % i, b"value %d" % i, deadline_ms=i % 2 * 1000)
-        engine.write(batch)
+        engine.put(b"key%05d" % i, b"value %d" % i, deadline_ms=i % 2 * 1000)
         if i % 400 == 0:
             engine.flush()
     engine.close()

@@ -11,6 +11,7 @@ from engine.files.disk_faulty import FaultyDisk
 from engine.log.reader import LogReader
 from engine.rescue.check import TableReader, check_directory
 from engine.rescue.salvage import salvage_directory
+from tests.sizes import seeds
 
 COUNT = 1500
 
@@ -204,7 +205,7 @@ def test_the_target_must_be_empty_and_the_source_unused(source, small, tmp_path)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", seeds(8, 2))
 def test_hostile_damage_never_invents_anything(source, small, seed):
     draw = random.Random(seed)
     paths = sorted(path for path in source.iterdir() if path.name != "LOCK")

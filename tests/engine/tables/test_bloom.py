@@ -5,14 +5,6 @@ import pytest
 from engine.tables.bloom import BloomFilter
 
 
-def test_every_key_that_was_added_passes():
-    keys = [b"key%d" % i for i in range(5000)]
-    bloom = BloomFilter(len(keys))
-    for key in keys:
-        bloom.add(key)
-    assert all(key in bloom for key in keys)
-
-
 @pytest.mark.parametrize(("bits_per_key", "share"), [(5, 0.14), (10, 0.02), (16, 0.005)])
 def test_few_other_keys_pass(bits_per_key, share):
     chosen = random.Random(1)

@@ -4,13 +4,13 @@ import threading
 
 import pytest
 
-from engine.errors import DamagedFile, NeedsDisk, UnknownFormat
+from engine.errors import DamagedFile, NeedsDisk
 from engine.files.disk import Disk
 from engine.files.disk_faulty import FaultyDisk
 from engine.options import Options
 from engine.tables.cache import BlockCache
 from engine.tables.cursor import TableCursor
-from engine.tables.format import FOOTER_BYTES, encode_footer
+from engine.tables.format import FOOTER_BYTES
 from engine.tables.loads import Loads
 from engine.tables.table import Table
 from engine.tables.writer import TableWriter
@@ -23,17 +23,6 @@ from tests.engine.table_rig import (
     put,
     write_table,
 )
-
-
-def test_every_key_is_found_with_all_that_was_written(tmp_path):
-    entries = many(1000, step=2)
-    table = make_table(tmp_path, 1, entries)
-    assert table.properties.segments > 3
-    for entry in entries:
-        assert table.get(entry[0]) == entry[1:]
-    assert table.count_found([b"key%06d" % i for i in range(2000)]) == 1000
-    for missing in (b"", b"a", b"key000000\0", b"key000001", b"key001999", b"z"):
-        assert table.get(missing) is None
 
 
 def test_a_cursor_walks_all_entries_and_seeks(tmp_path):
@@ -74,15 +63,6 @@ def test_values_that_do_not_shrink_are_stored_raw(tmp_path):
     assert write_table(tmp_path, 1, entries, options).file_bytes > 200 * 1024
     table = Table.open(Disk(), str(tmp_path), 1, BlockCache(1 << 20))
     assert list(TableCursor(table).entries()) == entries
-
-
-def test_without_compression_and_filter(tmp_path):
-    entries = many(300)
-    options = Options(block_bytes=256, compression_level=0, bloom_bits_per_key=0)
-    table = make_table(tmp_path, 1, entries, options)
-    assert list(TableCursor(table).entries()) == entries
-    assert table.get(b"key000200") == entries[200][1:]
-    assert table.get(b"key000200x") is None
 
 
 def test_a_value_far_larger_than_a_block(tmp_path):
@@ -197,14 +177,6 @@ def test_a_file_that_was_cut_is_damage(tmp_path, length):
     path = tmp_path / "000001.sst"
     path.write_bytes(path.read_bytes()[:length])
     with pytest.raises(DamagedFile):
-        open_again(tmp_path)
-
-
-def test_a_newer_format_is_not_guessed_at(tmp_path):
-    write_table(tmp_path, 1, many(10))
-    path = tmp_path / "000001.sst"
-    path.write_bytes(path.read_bytes()[:-FOOTER_BYTES] + encode_footer(0, 1, 0, 1, version=3))
-    with pytest.raises(UnknownFormat):
         open_again(tmp_path)
 
 

@@ -97,7 +97,7 @@ def check_stored_keys(table: Any, options: Any) -> None:
     try:
         writer.append_all(TableCursor(table))
     except OutOfOrder as error:
-        raise DamagedFile(table.path, 0, str(error)) from None  # type: ignore[no-untyped-call]
+        raise DamagedFile(table.path, 0, str(error)) from None
     found, stated = writer.finish(), table.properties
     if found and (found.least_key < stated.least_key or found.greatest_key > stated.greatest_key):
-        raise DamagedFile(table.path, 0, "it has keys outside its range")  # type: ignore[no-untyped-call]
+        raise DamagedFile(table.path, 0, "it has keys outside its range")

@@ -187,10 +187,11 @@ class Nodes:
 
     def step(self):
         """End the turn of each node, and deliver one frame. Return False if there was nothing left to do."""
-        for node in self:
-            node.end_turn()
+        for node in self.nodes:
+            if not node.is_stopped:
+                node.end_turn()
         if not self.queue:
-            return any(node.cold or node.engine.dirty() for node in self)
+            return any(not node.is_stopped and (node.cold or node.engine.dirty()) for node in self.nodes)
         source, target, _, frame = self.next_frame()
         self.delivered.append((source, target, frame[8:9].decode()))
         self.deliver(source, target, frame)
@@ -246,7 +247,8 @@ class Nodes:
 
     def call_due(self):
         """Whether any timers were."""
-        due = [timer for timer in self.timers if timer[0] <= next(iter(self)).monotonic_ms]
+        now_ms = next(iter(self)).monotonic_ms
+        due = [timer for timer in self.timers if timer[0] <= now_ms]
         self.timers = [timer for timer in self.timers if timer not in due]
         for _, callback in due:
             callback()

@@ -138,9 +138,17 @@ def placement(request):
     return getattr(request, "param", "spread")
 
 
-def in_databases(*placements):
-    """Run a test in a spread and in a whole database, or only in those named."""
-    return pytest.mark.parametrize("placement", placements or ("spread", "whole"), indirect=True)
+def in_databases(*placements, long=None):
+    """Run a test in a spread and in a whole database, or only in those named. CI leaves out `long`."""
+    return pytest.mark.parametrize("placement", [
+        pytest.param(placement, marks=[pytest.mark.long] * (placement == long))
+        for placement in placements or ("spread", "whole")], indirect=True)
+
+
+def long_cases(*cases):
+    """Return parameters that CI leaves out. A tuple holds the arguments of one case."""
+    return [pytest.param(*case if isinstance(case, tuple) else [case], marks=pytest.mark.long)
+            for case in cases]
 
 
 class Doors(list):

@@ -32,7 +32,7 @@ PRELOADED = {"server": ("resp_kv.cli.serving", "resp_kv.shell.server", "resp_kv.
                        "resp_kv.cli.backups.taking", "resp_kv.cli.transfer.exporting",
                        "resp_kv.cli.transfer.follow.command", "resp_kv.cli.transfer.importing",
                        "rich.console", "rich.progress", "rich.table")}
-READ_AT_START = ("LD_PRELOAD", "PYTHONMALLOC")
+READ_AT_START = ("LD_PRELOAD", "PYTHONMALLOC", "PYTHONIOENCODING")
 LOCK = threading.Lock()
 CLONE_NEWNET = 0x40000000
 
@@ -40,7 +40,8 @@ CLONE_NEWNET = 0x40000000
 def run(*words, timeout=120, **how):
     """Return the CompletedProcess of `resp-kv WORDS`, with its output as text. `how`: see ForkedProcess."""
     words = [os.fsdecode(word) if isinstance(word, bytes) else str(word) for word in words]
-    with tempfile.NamedTemporaryFile("r") as output, tempfile.NamedTemporaryFile("r") as errors:
+    with (tempfile.NamedTemporaryFile("r", newline="") as output,
+          tempfile.NamedTemporaryFile("r", newline="") as errors):
         process = ForkedProcess([*PROGRAM, *words], output.name, errors.name, **how)
         try:
             return subprocess.CompletedProcess(

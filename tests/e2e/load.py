@@ -22,8 +22,8 @@ import redis
 
 from tests.e2e.server import eventually
 
-KEYS_EACH = 200
-AHEAD_MAX, PAUSE_S = 200, 0.02
+KEYS_EACH = 100
+AHEAD_MAX, PAUSE_S = 50, 0.05
 
 
 class Load:

@@ -15,10 +15,8 @@ import sys
 import threading
 from pathlib import Path
 
-import pytest
 import redis
 
-from resp_kv import commands
 from tests.e2e.cluster import reached_by, seen_by
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import free_port
@@ -28,9 +26,6 @@ SETTINGS = ("--set", "memtable-bytes 16mb", "--set", "block-cache-bytes 16mb")
 UP = "to try it"
 END_S = UNTIL_S = 120
 
-needs_clusters = pytest.mark.skipif(
-    b"kv.ring" not in commands.load(),
-    reason="this build has no cluster yet: KV.RING is unknown")
 
 
 class LocalCluster:

@@ -21,6 +21,7 @@ import functools
 import itertools
 import os
 import shutil
+import socket
 import subprocess
 
 NOWHERE = "02:00:00:00:00:ff"
@@ -149,10 +150,11 @@ def omit_ipv6_address(device):
 
 def free_subnet():
     """A tag for names and the first three numbers of addresses, neither in use."""
+    devices = {name for _, name in socket.if_nameindex()}
     for number in range(os.getpid() * 7 % 800, 4 * 256):
         second, third = 213 + number // 256 % 4, number % 256
         tag = f"{second - 213:x}{third:02x}"
-        if not os.path.exists(f"/sys/class/net/kvb{tag}"):
+        if f"kvb{tag}" not in devices:
             return tag, f"10.{second}.{third}"
     raise RuntimeError("no free subnet")
 

@@ -5,6 +5,7 @@ without systemd. Only addresses, ports, paths and the amount of memory differ fr
 """
 
 import contextlib
+import time
 from pathlib import Path
 
 import redis
@@ -66,6 +67,7 @@ class Production(contextlib.ExitStack):
 
     def wait_until_healthy(self):
         def is_healthy():
+            time.sleep(0.3)                # each look starts a process
             done = forking.run("status", "--at", f"127.0.0.1:{self.port}")
             print(done.stdout, done.stderr)
             return done.returncode in (0, 2) and not complaints(done.stdout)

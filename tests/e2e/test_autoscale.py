@@ -7,10 +7,8 @@ import pytest
 
 from benchmarks.failure.load import OK, Running, Spec
 from resp_kv.cli.departure import has_left
-from tests.e2e.local_cluster import ROOT, LocalCluster, needs_clusters, until
+from tests.e2e.local_cluster import ROOT, LocalCluster, until
 from tests.e2e.server import eventually
-
-pytestmark = [needs_clusters, pytest.mark.slow]
 
 POLICY = """
 every-seconds = 0.5

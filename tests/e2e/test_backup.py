@@ -11,11 +11,10 @@ from resp_kv.cli.app import app
 from resp_kv.cli.backups.node_copy import NodeCopy
 from resp_kv.cli.backups.points import written
 from resp_kv.cli.failure import Failure
-from tests.e2e.local_cluster import LocalCluster, needs_clusters
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
+from tests.e2e.local_cluster import LocalCluster
 from tests.e2e.server import Node, eventually
 from tests.e2e.test_import import LIFE_S, fill
-
-pytestmark = [needs_clusters, pytest.mark.slow]
 
 
 def run(*words, code=0):
@@ -50,16 +49,16 @@ def collections(client):
 
 @pytest.fixture
 def cluster(tmp_path):
-    with LocalCluster(tmp_path / "first", "--set", "cluster-whole-databases 3") as cluster:
+    with Cluster(tmp_path / "first", *FEW_PARTITIONS, "--cluster-whole-databases", "3") as cluster:
         yield cluster
 
 
 def test_a_cluster_is_lost_and_comes_back(cluster, node, tmp_path):
-    backups, at = tmp_path / "backups", f"127.0.0.1:{cluster.port}"
-    client, other = cluster.client(1), cluster.client(1, db=3)
+    backups, at = tmp_path / "backups", f"127.0.0.1:{cluster[0].port}"
+    client, other = cluster[0].client(), cluster[0].client(db=3)
     fill(client)
     other.set("elsewhere", "3")
-    cluster.client(1, db=1).mset({f"spread:{number}": number for number in range(30)})
+    cluster[0].client(db=1).mset({f"spread:{number}": number for number in range(30)})
     client.set("gone", "1")
     client.delete("gone")
     first = json.loads(run("backup", backups, "--at", at, "--json"))

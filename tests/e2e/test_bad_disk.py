@@ -14,6 +14,7 @@ from tests.e2e import cold_load, forking
 from tests.e2e.bad_disk import BadDisk, OnBadDisks
 from tests.e2e.cleanup import wait_for_cleanup
 from tests.e2e.cluster import FEW_PARTITIONS, accepted
+from tests.e2e.conftest import long_cases
 from tests.e2e.counters import UNHARMED
 from tests.e2e.sentinel.rig import DATABASE, NAME, SentinelCluster, leader_of
 from tests.e2e.server import eventually
@@ -146,8 +147,7 @@ FAULTS = {
 
 
 @pytest.mark.parametrize("fault", [
-    pytest.param(fault, marks=[pytest.mark.long] * (fault in ("reads are slow", "syncs hang")))
-    for fault in FAULTS])
+    "reads fail", "reads hang", "writes fail", *long_cases("reads are slow", "syncs hang")])
 def test_the_leader_gives_up_its_work_and_returns(cluster, fault):
     """Not even its own clients get an error. The exception is a write of theirs that is under way when the
     log fails: it has no receipt, so its outcome is unknown. With that fault they begin a moment later."""
@@ -238,7 +238,7 @@ def test_a_failed_fsync_needs_a_restart(cluster):
     assert not names("status", others[0], victim, "")
 
 
-@pytest.mark.parametrize("operation, ms", [("read", 1200), ("sync", 1500)])
+@pytest.mark.parametrize("operation, ms", [("read", 1200), *long_cases(("sync", 1500))])
 def test_disks_that_are_all_slow_move_no_leader(cluster, operation, ms):
     leader, _ = victim_and_others(cluster)
     clients = [(node.client(db=DATABASE), (cold_load.get,)) for node in cluster.nodes[:1]]

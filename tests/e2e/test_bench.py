@@ -15,12 +15,12 @@ def bench(node, *options, **popen):
 
 def test_it_tells_what_clients_see(tmp_path):
     with Node(tmp_path) as node:
-        running = bench(node, "--seconds", "1", "--pipeline", "4", "--keys", "10")
+        running = bench(node, "--seconds", "0.3", "--pipeline", "4", "--keys", "10")
         told = json.loads(running.communicate(timeout=60)[0])
         assert told["commands"] > 0 and told["errors"] == {} and told["unanswered"] == 0
         assert 0 < told["p50_ms"] <= told["p99_ms"] <= told["max_ms"]
         assert 0 < node.client().dbsize() <= 10
-        running, client = bench(node, "--seconds", "6"), node.client()
+        running, client = bench(node, "--seconds", "6", "--clients", "1"), node.client()
         eventually(lambda: client.dbsize() > 10)
         node.kill()
         node.start()

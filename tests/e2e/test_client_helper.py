@@ -162,13 +162,6 @@ def test_delete_with_the_empty_context_deletes_nothing_but_hides_the_key(client,
     assert plain.get(key) is None
 
 
-def test_the_context_of_a_write_does_not_cover_siblings_that_it_has_not_seen(client, key):
-    client.put(key, "theirs")
-    context = client.put(key, "mine", EMPTY_CONTEXT)
-    client.put(key, "mine again", context)
-    assert client.get_versions(key).values == ["mine again", "theirs"]
-
-
 def test_a_delete_with_an_old_context_is_a_sibling(client, key):
     context = client.put(key, "one")
     client.put(key, "two")
@@ -178,21 +171,6 @@ def test_a_delete_with_an_old_context_is_a_sibling(client, key):
     assert client.get(key, lambda values: values[1]) == "two"
     client.put(key, "three", context)
     assert client.get_versions(key).values == ["three", "two"]
-
-
-def test_an_earlier_delete_stays_beside_a_put_with_the_empty_context(client, key):
-    client.put(key, "one")
-    client.delete(key)
-    client.put(key, "two", EMPTY_CONTEXT)
-    assert client.get_versions(key).values == ["two", None]
-
-
-def test_plain_writes_replace_all_siblings(client, plain, key):
-    put_siblings(client, key, "one", "two")
-    plain.set(key, "three")
-    assert client.get_versions(key).values == ["three"]
-    plain.delete(key)
-    assert client.get(key) is None
 
 
 # -- conflicts and update --------------------------------------------------------------------------

@@ -3,7 +3,7 @@
 import pytest
 from redis.cache import CacheConfig
 
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.server import eventually
 
 pytestmark = pytest.mark.slow
@@ -35,6 +35,6 @@ def test_on_one_node(make_node):
 
 
 def test_on_three_nodes(tmp_path):
-    with Cluster(tmp_path) as cluster:
+    with Cluster(tmp_path, *FEW_PARTITIONS) as cluster:
         for db in 0, 1:
             check_cache(cluster[db], cluster[2], db, cluster.catch_up)

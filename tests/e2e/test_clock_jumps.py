@@ -3,8 +3,6 @@ wrong clock leave a trace that was there before anybody else was. Jumps that all
 the end, and the simulator's scenario `clocks`.
 """
 
-import subprocess
-import sys
 import time
 
 import pytest
@@ -12,10 +10,12 @@ import redis
 
 from cluster.members.clock_jumps import FILE
 from resp_kv.shell.durable_file import read_file
+from tests.e2e import forking
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.load import Load
-from tests.e2e.server import ROOT, eventually
+from tests.e2e.server import eventually
 from tests.e2e.shifted_clock import Clock
+from tests.e2e.test_backup import run
 
 pytestmark = pytest.mark.slow
 HOUR_MS = 3_600_000
@@ -29,11 +29,8 @@ def clock(tmp_path):
 @pytest.fixture
 def cluster(tmp_path, clock):
     with Cluster(tmp_path, *FEW_PARTITIONS, start=False) as made:
-        for number, node in enumerate(made.nodes):
-            node.start(wait=False, env=clock.environment if number == 2 else None)
-        for node in made.nodes:
-            node.wait_until_up()
-        made.wait_for("ok")
+        made[2].start(env=clock.environment)
+        made.mend()
         yield made
 
 
@@ -55,9 +52,9 @@ def test_it_jumps_under_load(cluster, clock):
     clients = [node.client() for node in cluster.nodes]
     with Load(cluster, writers=[0, 1, 2], readers=[2, 1, 0]) as load:
         for shift_ms in (HOUR_MS, 0, -HOUR_MS, 2 * HOUR_MS, 0):
-            load.go_on(300)
+            load.go_on(100)
             clock.shift(shift_ms)
-            load.go_on(300)
+            load.go_on(100)
             assert near(correction_ms(cluster[2]), -shift_ms)
             for number, client in enumerate(clients):
                 client.set(f"expiring:{number}", shift_ms, ex=100)
@@ -65,7 +62,7 @@ def test_it_jumps_under_load(cluster, clock):
     assert_unharmed(cluster, load)
 
 
-@pytest.mark.parametrize("shift_ms", [HOUR_MS, -HOUR_MS])
+@pytest.mark.parametrize("shift_ms", [pytest.param(HOUR_MS, marks=pytest.mark.long), -HOUR_MS])
 def test_it_starts_with_a_wrong_clock(cluster, clock, shift_ms):
     cluster.kill(2)
     clock.shift(shift_ms)
@@ -76,12 +73,12 @@ def test_it_starts_with_a_wrong_clock(cluster, clock, shift_ms):
     patient = cluster[2].link()
     patient.ask(b"CONFIG", b"SET", b"timeout", b"100")
     with Load(cluster, writers=[0, 1, 2], readers=[2, 1, 0]) as load:
-        load.go_on(500)
+        load.go_on(150)
         assert patient.ask(b"PING") == b"+PONG\r\n"          # an hour ago is no idle time
         before_s, (seconds, microseconds), after_s = time.time(), cluster[2].client().time(), time.time()
         assert before_s - 1.5 <= seconds + microseconds / 1e6 <= after_s + 1.5
         clock.shift(0)
-        load.go_on(300)
+        load.go_on(100)
     eventually(lambda: correction_ms(cluster[2]) == 0)
     assert_unharmed(cluster, load)
 
@@ -99,20 +96,10 @@ def test_it_is_alone_with_a_wrong_clock_at_first(cluster, clock, shift_ms):
                   ("KV.SET", "early", "1"), ("EXPIRE", "before", "100")):
         with pytest.raises(redis.RedisError, match="NOQUORUM|CLUSTERDOWN"):
             early.execute_command(*words)
-    for number in (0, 1):
-        cluster[number].start(wait=False)
-    for node in cluster.nodes:
-        node.wait_until_up()
-    cluster.wait_for("ok")
+    cluster.mend()
     write_everywhere(cluster, "with company")
     clock.shift(0)
-    for number in range(3):
-        cluster.kill(number)
-    for node in cluster.nodes:
-        node.start(wait=False)
-    for node in cluster.nodes:
-        node.wait_until_up()
-    cluster.wait_for("ok")
+    restart(cluster, clock)
     write_everywhere(cluster, "with the right time")
 
 
@@ -144,8 +131,7 @@ def test_a_store_from_the_future_is_healed(cluster, clock):
         cluster.kill(number)
     moment = str(int(time.time() * 1000))
     for node in cluster.nodes:
-        said = subprocess.run([sys.executable, "-m", "resp_kv", "clock", node.data, "--heal", moment],
-                              cwd=ROOT, check=True, capture_output=True, text=True).stdout
+        said = run("clock", node.data, "--heal", moment)
         assert "came back from the future" in said and f"--heal {moment}" in said
     restart(cluster, clock)
     for number, node in enumerate(cluster.nodes):
@@ -166,8 +152,7 @@ def test_all_sleep_and_are_then_stepped(tmp_path, clock):
         eventually(lambda: all(read_file(f"{node.data}/{FILE}") for node in cluster.nodes))
         restart(cluster, clock)
         assert cluster[0].client().get("today") == b"1"
-        said = subprocess.run([sys.executable, "-m", "resp_kv", "status", "--json", "--at",
-                               f"127.0.0.1:{cluster[0].port}"], cwd=ROOT, capture_output=True, text=True)
+        said = forking.run("status", "--json", "--at", f"127.0.0.1:{cluster[0].port}")
         assert "(2.0 h) ahead of the cluster's time, which will follow" in said.stdout, said
 
 

@@ -10,6 +10,7 @@ import redis
 import redis.asyncio
 
 from tests.e2e.cluster import Cluster
+from tests.e2e.conftest import long_cases
 from tests.e2e.test_backup import run
 from tests.e2e.test_node_clients import FOLDER, node_js
 from tests.e2e.test_redis_benchmark import TESTS
@@ -24,10 +25,9 @@ def cluster_client(cluster, **options):
 
 # -- redis-py -------------------------------------------------------------------------------------
 
-@pytest.mark.parametrize("protocol", [2, 3])
-@pytest.mark.parametrize("options", [{}, {"read_from_replicas": True}], ids=["masters", "replicas"])
-def test_redis_py_cluster(cluster, protocol, options):
-    with cluster_client(cluster, protocol=protocol, **options) as client:
+@pytest.mark.parametrize("protocol, replicas", [(2, False), (3, True), *long_cases((2, True), (3, False))])
+def test_redis_py_cluster(cluster, protocol, replicas):
+    with cluster_client(cluster, protocol=protocol, read_from_replicas=replicas) as client:
         assert len(client.get_nodes()) == 3 == len(client.get_primaries())
         for number, name in enumerate(NAMES):
             assert client.set(name, number)
@@ -65,7 +65,7 @@ def test_clients_are_sent_to_the_master_where_that_is_wanted(cluster):
         client.config_set("cluster-redirect", "yes")
     try:
         with cluster_client(cluster) as client:
-            for name in NAMES:
+            for name in NAMES[:50]:
                 assert client.set(name, "1") and client.get(name) == b"1" and client.incr(name) == 2
         for command in ("SET", "x", "1"), ("GET", "x"), ("INCR", "x"):
             words = [word.encode() for word in command]
@@ -99,8 +99,7 @@ def test_redis_py_cluster_in_asyncio(cluster):
     asyncio.run(main())
 
 
-@pytest.mark.parametrize("number", range(3))
-@pytest.mark.parametrize("protocol", [2, 3])
+@pytest.mark.parametrize("number, protocol", [(0, 2), (1, 3), (2, 2), *long_cases((0, 3), (1, 2), (2, 3))])
 def test_plain_redis_py_on_any_node(cluster, number, protocol):
     client, other = (cluster[each].client(protocol=protocol) for each in (number, (number + 1) % 3))
     assert client.mset({name: name for name in NAMES})
@@ -222,10 +221,13 @@ def benchmark(redis_benchmark, cluster, *options, tests=TESTS, number=0, count=5
         float(rate) for _, rate in rates), output
 
 
-@pytest.mark.parametrize("options", [
-    [], ["-P", "16"], ["-c", "500"], ["-d", "9000"], ["-r", "10000", "-P", "16"], ["-3"]], ids=" ".join)
-@pytest.mark.parametrize("way", ["cluster", "plain"])
-def test_redis_benchmark(redis_benchmark, cluster, way, options):
+@pytest.mark.parametrize("way, words", [
+    ("cluster", ""), ("plain", "-P 16"), ("plain", "-c 500"), ("cluster", "-d 9000"),
+    ("cluster", "-r 10000 -P 16"), ("plain", "-3"),
+    *long_cases(("plain", ""), ("cluster", "-P 16"), ("cluster", "-c 500"), ("plain", "-d 9000"),
+                ("plain", "-r 10000 -P 16"), ("cluster", "-3"))])
+def test_redis_benchmark(redis_benchmark, cluster, way, words):
+    options = words.split()
     tests = "set,get,incr" if way == "cluster" or options == ["-d", "9000"] else TESTS
     count = 1600 if "-P" in options else 500
     benchmark(redis_benchmark, cluster, *options, *(["--cluster"] if way == "cluster" else []),

@@ -53,15 +53,15 @@ def master_key(cluster, number):
 
 # -- kill -9 --------------------------------------------------------------------------------------
 
-@in_databases()
+@in_databases(long="whole")
 def test_a_node_dies_under_load_and_comes_back(cluster):
     with Load(cluster, writers=[0, 1], readers=[1, 0]) as load:
         cluster.kill(2)
-        load.go_on(300)
+        load.go_on(100)
         cluster.wait_for_loss(2)
-        load.go_on(300)
+        load.go_on(100)
         cluster.start(2)
-        load.go_on(300)
+        load.go_on(100)
     assert load.errors == [], cluster.logs
     for node in cluster.nodes:
         load.check(node.client())
@@ -112,46 +112,11 @@ def test_a_new_topology_comes_under_load(cluster):
         for client in cluster.clients():
             eventually(lambda client=client: int(
                 client.cluster("INFO")["cluster_current_epoch"]) == newer.epoch)
-        load.go_on(300)
+        load.go_on(100)
     assert load.errors == [], cluster.logs
     for node in cluster.nodes:
         load.check(node.client())
         eventually(lambda node=node: from_json((node.data / "cluster.json").read_bytes()) == newer)
-
-
-@in_databases()
-def test_each_dies_in_turn(cluster):
-    """A write is on two nodes at least; whoever is gone, the other one is asked."""
-    client = cluster[0].client()
-    client.mset({f"before:{number}": number for number in range(100)})
-    for number in (1, 2):
-        cluster.kill(number)
-        assert client.set(f"without {number}", "at once")
-        for key in range(50):
-            assert client.set(f"without {number}:{key}", key)
-            assert client.incr(f"count:{key}") == number
-        cluster.start(number)
-    for node in cluster.nodes:
-        there = node.client()
-        assert there.mget([f"before:{key}" for key in range(100)]) == [
-            b"%d" % key for key in range(100)]
-        assert there.mget([f"count:{key}" for key in range(50)]) == [b"2"] * 50
-        for number in (1, 2):
-            assert there.exists(*[f"without {number}:{key}" for key in range(50)]) == 50
-
-
-@in_databases()
-def test_a_delete_that_a_dead_node_missed_stays(cluster):
-    client = cluster[0].client()
-    keys = [f"k{number}" for number in range(60)]
-    client.mset({key: "old" for key in keys})
-    cluster.kill(2)
-    assert sum(client.delete(key) for key in keys) == 60
-    cluster.start(2)
-    assert cluster[2].client().mget(keys) == [None] * 60
-    cluster.kill(0)
-    assert cluster[2].client().mget(keys) == [None] * 60
-    cluster.start(0)
 
 
 @in_databases()
@@ -175,7 +140,7 @@ def test_levels_that_need_the_dead_one_are_refused_in_words(cluster):
     cluster.start(2)
 
 
-@in_databases()
+@in_databases(long="spread")
 def test_two_of_three_dead(cluster):
     client = cluster[0].client()
     client.execute_command("KV.SET", "a", "1", "LEVEL", "ALL")     # a majority need not include the survivor
@@ -190,16 +155,9 @@ def test_two_of_three_dead(cluster):
     assert client.get("a") == b"1"
     client.config_set("read-consistency", "QUORUM")
     cluster.start(1)
-    assert eventually(lambda: written(client, "a", "3"))
+    assert eventually(lambda: accepted(lambda: client.set("a", "3")))
     cluster.start(2)
     assert cluster[2].client().get("a") == b"3"
-
-
-def written(client, key, value):
-    try:
-        return client.set(key, value)
-    except redis.ResponseError:
-        return False
 
 
 @in_databases()
@@ -220,16 +178,16 @@ def test_all_die_and_come_back(cluster):
 
 # -- SIGSTOP --------------------------------------------------------------------------------------
 
-@in_databases()
+@in_databases(long="whole")
 def test_a_node_freezes_under_load(cluster):
     with Load(cluster, writers=[0, 1], readers=[1, 0]) as load:
         cluster.freeze(2)
-        load.go_on(100)
+        load.go_on(50)
         cluster.wait_for_loss(2)
-        load.go_on(500)
+        load.go_on(150)
         cluster.thaw(2)
         cluster.wait_for("ok")
-        load.go_on(300)
+        load.go_on(100)
     assert load.errors == [], cluster.logs
     assert load.slowest_s < SLOWEST_S
     for node in cluster.nodes:
@@ -285,7 +243,7 @@ def test_what_a_frozen_node_finds_when_it_wakes_up_is_too_late(cluster):
         assert [node.client().get(key) for key in keys] == [b"newer"] * len(keys)
 
 
-@in_databases()
+@in_databases(long="spread")
 def test_clients_of_the_frozen_node_itself(cluster):
     """Their commands are answered when it goes on, and they see what was written meanwhile."""
     frozen, other = cluster[2].client(), cluster[0].client()

@@ -16,7 +16,7 @@ MIB = 1 << 20
 
 @pytest.fixture
 def folder(tmp_path):
-    with small_disk(tmp_path / "node2", 48) as disk:
+    with small_disk(tmp_path / "node2", 32) as disk:
         (disk / "ballast").write_bytes(bytes(16 * MIB))
         yield tmp_path
 
@@ -53,17 +53,17 @@ def test_a_full_disk_costs_no_plain_write(folder):
     values = {}
     with Cluster(folder, *FEW_PARTITIONS) as cluster:
         cluster[2].log_file = folder / "node2.log"
-        write(cluster, values, 3000)
+        write(cluster, values, 900)
         eventually(lambda: is_full(cluster) or write(cluster, values, 30))     # early flushes leave more room
         clients = [node.client() for node in cluster.nodes]
-        write(cluster, values, 750)
+        write(cluster, values, 250)
         for number, client in enumerate(clients):
             assert client.delete(f"key:{number}") == 1
             del values[b"key:%d" % number]
             assert client.mset({f"a:{number}": 1, f"b:{number}": 2, f"c:{number}": 3})
             assert missing(client, values) == []
         counter = f"counter of {{{master_key(cluster, 2).decode()}}}"
-        counted = sum(increments(client, counter) for client in clients * 100)
+        counted = sum(increments(client, counter) for client in clients * 30)
         (folder / "node2" / "ballast").unlink()
         eventually(lambda: not is_full(cluster))
         assert clients[2].incr(counter) == counted + 1

@@ -11,8 +11,9 @@ import pytest
 
 from tests.e2e.bad_disk import BadDisk
 from tests.e2e.certificates import make_certificates, needs_openssl, tls_options
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.server import eventually
+from tests.e2e.test_dead_data import fill, reclaim
 from tests.e2e.two_servers import free_port
 
 HOLD_REQUEST = """(text) => {
@@ -122,7 +123,8 @@ def test_malformed_requests_leave_nothing_in_the_log(make_page):
 @pytest.mark.parametrize("on_the_bus", ["yes", "no"])
 def test_members_that_speak_only_tls_are_asked_with_it(tmp_path, on_the_bus):
     port, folder = free_port(), make_certificates(tmp_path)
-    with Cluster(tmp_path, "--tls-cluster", on_the_bus, *tls_options(folder), start=False) as cluster:
+    with Cluster(tmp_path, "--tls-cluster", on_the_bus, *tls_options(folder), *FEW_PARTITIONS,
+                 start=False) as cluster:
         cluster[0].options += ("--console-port", str(port))
         for node in cluster.nodes:
             node.options += ("--port", "0", "--tls-port", str(node.port))
@@ -135,7 +137,7 @@ def test_members_that_speak_only_tls_are_asked_with_it(tmp_path, on_the_bus):
 @pytest.mark.slow
 def test_the_page_while_a_node_dies_and_another_joins(browser, tmp_path):
     port = free_port()
-    with Cluster(tmp_path, start=False) as cluster:
+    with Cluster(tmp_path, *FEW_PARTITIONS, start=False) as cluster:
         cluster[0].options += ("--console-port", str(port))
         for node in cluster.nodes:
             node.start(wait=False)
@@ -265,3 +267,15 @@ def test_the_page_names_a_bad_disk(browser, make_node):
     disk.mend()
     page.get_by_text("healthy").wait_for()
     page.close()
+
+
+def test_the_page_shows_dead_data(browser, make_page):
+    node, console = make_page()
+    client = node.client()
+    fill(client, "key", 2)
+    assert client.save() and client.flushall()
+    reclaim(node)
+    with browser.new_page() as page:
+        page.goto(console.url)
+        page.get_by_text("2 MB of old tables are held by the checkpoint").wait_for()
+        assert page.locator("#dead-data td").nth(1).inner_text() == "2 MB"

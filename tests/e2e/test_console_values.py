@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from tests.e2e.conftest import PATIENT
+from tests.e2e.conftest import PATIENT, long_cases
 from tests.e2e.server import Node, eventually
 from tests.e2e.test_console import Page
 from tests.e2e.two_servers import free_port
@@ -17,7 +17,7 @@ RECEIVED_MAX = """() => Math.max(...performance.getEntriesByType("resource")
   .filter(({ name }) => name.endsWith("/ask")).map((entry) => entry.decodedBodySize))"""
 
 
-@pytest.fixture(scope="module", params=["no", "yes"], ids=["single", "member"])
+@pytest.fixture(scope="module", params=[*long_cases("no"), "yes"], ids=["single", "member"])
 def served(request, tmp_path_factory, forking):
     """A client of database 1, and the node's console."""
     port = free_port()

@@ -13,7 +13,7 @@ import time
 import pytest
 import redis
 
-from tests.e2e.cluster import Cluster, texts
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster, texts
 from tests.e2e.distance import Distance
 from tests.e2e.load import Load
 from tests.e2e.network import Network, why_not
@@ -22,7 +22,7 @@ from tests.e2e.server import eventually
 pytestmark = pytest.mark.slow
 DCS, ROUND_TRIP_MS = "aabb", 60
 OPTIONS = ("--replication-factor", "a:2,b:2", "--read-consistency", "LOCAL_QUORUM",
-           "--write-consistency", "LOCAL_QUORUM", "--cluster-partitions", "64")
+           "--write-consistency", "LOCAL_QUORUM", *FEW_PARTITIONS)
 missing = why_not()
 far = pytest.mark.skipif(missing is not None, reason=str(missing))
 
@@ -98,7 +98,7 @@ def test_clients_are_told_of_their_own_data_centre(cluster):
         follower.close()
 
 
-def times_ms(client, *words, count=100):
+def times_ms(client, *words, count=30):
     taken = []
     for _ in range(count):
         began = time.monotonic()
@@ -139,14 +139,14 @@ def test_one_of_two_data_centres_is_killed_under_load(cluster):
     with Load(cluster, writers=[0, 1], readers=[1, 0], name="killed") as load:
         for number in (2, 3):
             cluster.kill(number)
-        load.go_on(300)
+        load.go_on(100)
         cluster.wait_for_loss(2, 3)
-        load.go_on(300)
+        load.go_on(100)
         client = cluster[0].client()
         assert [client.incr("count") for _ in range(20)] == list(range(1, 21))
         for number in (2, 3):
             cluster[number].start(wait=False)
-        load.go_on(300)
+        load.go_on(100)
     assert load.errors == [], cluster.logs
     cluster.mend()
     load.check(cluster[0].client())
@@ -162,15 +162,15 @@ def test_both_sides_of_a_cut_go_on(cluster):
             Load(cluster, writers=[3], readers=[2], name="b") as there:
         cluster.distance.cut()
         for load in here, there:
-            load.go_on(500)
+            load.go_on(150)
         eventually(lambda: cluster[0].client().cluster("INFO")["cluster_members_down"] == "2")
         with pytest.raises(redis.ResponseError, match="^NOQUORUM"):
             cluster[0].client().execute_command("KV.SET", "k", "v", "LEVEL", "EACH_QUORUM")
         for load in here, there:
-            load.go_on(200)
+            load.go_on(100)
         cluster.distance.heal()
         for load in here, there:
-            load.go_on(200)
+            load.go_on(100)
     assert here.errors == there.errors == [], cluster.logs
     cluster.mend()
     keys = [key for load in (here, there) for writer in load.writers for key in writer.keys]

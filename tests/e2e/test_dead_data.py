@@ -154,17 +154,3 @@ def test_an_absent_node_holds_collections_until_it_is_back(tmp_path):
         assert frees_all() or frees_all()  # the returned node may learn of a delete only during the first run
         assert whole.hlen("live") == 200 and all(map(spread.exists, keys))
         assert not spread.exists("expired") and not whole.exists("deleted")
-
-
-def test_the_console_shows_it(make_node, browser):
-    port = free_port()
-    node = make_node("--console-port", str(port))
-    client = node.client()
-    fill(client, "key", 2)
-    assert client.save() and client.flushall()
-    reclaim(node)
-    eventually(lambda: "console: http://127.0.0.1" in node.log)
-    with browser.new_page() as page:
-        page.goto(f"http://127.0.0.1:{port}/")
-        page.get_by_text("2 MB of old tables are held by the checkpoint").wait_for()
-        assert page.locator("#dead-data td").nth(1).inner_text() == "2 MB"

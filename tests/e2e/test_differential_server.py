@@ -12,7 +12,7 @@ import pytest
 from resp_kv.commands.key_access import specs_of
 from resp_kv.commands.server.introspection import every_row
 from tests.e2e.documents.stand_in import loading_options
-from tests.e2e.two_servers import Link, redis_server, resp_kv_server
+from tests.e2e.two_servers import Link, redis_server
 
 pytestmark = pytest.mark.skipif(
     shutil.which("redis-server") is None, reason="redis-server is not installed")
@@ -101,11 +101,10 @@ def commands(text):
 
 
 @pytest.fixture(scope="module")
-def ports(tmp_path_factory):
+def ports(tmp_path_factory, shared_node):
     with_json = loading_options(tmp_path_factory.mktemp("module"))
-    with redis_server(tmp_path_factory.mktemp("redis"), *with_json) as real, \
-            resp_kv_server(tmp_path_factory.mktemp("resp-kv")) as ours:
-        yield real, ours
+    with redis_server(tmp_path_factory.mktemp("redis"), *with_json) as real:
+        yield real, shared_node.port
 
 
 @pytest.fixture(params=[2, 3], ids=["resp2", "resp3"])

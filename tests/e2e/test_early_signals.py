@@ -102,8 +102,8 @@ def test_sigterm_cancels_a_restart(tmp_path, monkeypatch, moment):
 
 @needs_container
 @pytest.mark.parametrize("words, number", [
-    (["serve"], signal.SIGTERM), (["serve"], signal.SIGINT), (["serve"], signal.SIGQUIT),
-    (["autoscale", "--policy"], signal.SIGTERM)])
+    (["serve"], signal.SIGINT), (["serve"], signal.SIGQUIT), (["autoscale", "--policy"], signal.SIGTERM),
+    pytest.param(["serve"], signal.SIGTERM, marks=pytest.mark.long)])
 def test_process_1_ends_while_it_reads_its_configuration(tmp_path, words, number):
     os.mkfifo(tmp_path / "conf")
     with running(*CONTAINER, *PROGRAM, *words, tmp_path / "conf") as container, open(tmp_path / "conf", "w"):

@@ -2,7 +2,7 @@
 
 import os
 
-from tests.e2e.cluster import Cluster, accepted
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted
 from tests.e2e.server import eventually
 
 SESSIONS, SESSION_BYTES = 100, 20_000
@@ -25,7 +25,7 @@ def write_sessions(client):
 
 
 def test_expired_values_leave_tables_and_hints_unasked(tmp_path):
-    with Cluster(tmp_path, "--read-request-timeout", "60000") as cluster:
+    with Cluster(tmp_path, *FEW_PARTITIONS, "--read-request-timeout", "60000") as cluster:
         clients = [cluster[0].client(db=database) for database in DATABASES]
         for client in clients:
             eventually(lambda client=client: accepted(lambda: client.set("session:0", "old")))

@@ -3,21 +3,22 @@
 import pytest
 import redis
 
-from tests.e2e.local_cluster import LocalCluster, needs_clusters
+from tests.e2e.local_cluster import LocalCluster
 from tests.e2e.moving_in.sources import YEAR_2100_MS, program
-from tests.e2e.server import eventually
+from tests.e2e.server import Node, eventually
 from tests.e2e.test_backup import run
-from tests.e2e.two_servers import TIMEOUT_S, redis_server, resp_kv_server
+from tests.e2e.two_servers import TIMEOUT_S, redis_server
 
 
 def test_deadlines_outlast_a_restart_and_expiry_is_announced(tmp_path):
     fields = [f"f{number}" for number in range(1000)]
-    with resp_kv_server(tmp_path) as port, redis.Redis(port=port) as client:
+    with Node(tmp_path) as node, node.client() as client:
         client.hset("h", mapping=dict.fromkeys([*fields, "later", "lasting"], 1))
         client.execute_command("HEXPIRE", "h", 3600, "FIELDS", 1, "later")
         client.execute_command("HPEXPIRE", "h", 300, "FIELDS", len(fields), *fields)
+        assert node.stop() == 0
     events = "--notify-keyspace-events", "Kgh"
-    with resp_kv_server(tmp_path, *events) as port, redis.Redis(port=port) as client:
+    with Node(tmp_path, *events) as node, node.client() as client:
         with client.pubsub() as listener:
             listener.subscribe("__keyspace@0__:last")
             assert listener.get_message(timeout=TIMEOUT_S)["type"] == "subscribe"
@@ -58,7 +59,6 @@ def test_export_and_import(node, tmp_path):
 
 
 @pytest.mark.long
-@needs_clusters
 def test_a_cluster_is_backed_up_and_loses_its_coordinator(node, tmp_path):
     keys = [f"key{number}" for number in range(12)]
     with LocalCluster(tmp_path / "cluster") as cluster:

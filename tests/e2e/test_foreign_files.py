@@ -1,12 +1,12 @@
 """A node's data folder may be a folder that holds other things, as with Redis's `dir ./`."""
 
-import subprocess
 
 import pytest
 import redis
 
 from resp_kv.cli import departure
-from tests.e2e.server import ROOT
+from tests.e2e import forking
+from tests.e2e.two_servers import free_port
 
 FOREIGN = ("backup/contract.pdf", "backup/CURRENT", "backup.new/notes", "checkpoint/model.pt",
            "MANIFEST-notes.txt", "20261226.log")
@@ -31,10 +31,9 @@ def test_a_node_deletes_only_its_own_files(make_node):
     assert left == set(FOREIGN)
 
 
-def test_a_file_is_not_replaced_by_the_unix_socket(make_node, tmp_path):
+def test_a_file_is_not_replaced_by_the_unix_socket(tmp_path):
     file = tmp_path / "notes"
     file.write_text("mine")
-    done = subprocess.run(make_node(start=False).command("--unixsocket", str(file)), cwd=ROOT,
-                          capture_output=True, text=True, timeout=60)
+    done = forking.run("serve", "--port", free_port(), "--dir", tmp_path / "data", "--unixsocket", file)
     assert done.returncode == 1 and "is not a socket" in done.stdout + done.stderr
     assert file.read_text() == "mine"

@@ -2,13 +2,12 @@
 
 import json
 import signal
-import subprocess
-import sys
 from contextlib import suppress
 
 import pytest
 import redis
 
+from tests.e2e import forking
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted
 from tests.e2e.server import eventually
 from tests.e2e.test_metrics import get, metrics
@@ -19,8 +18,7 @@ WHY = "has no entry in flight"
 
 
 def verdict(command, node):
-    done = subprocess.run([sys.executable, "-m", "resp_kv", command, "--json", "--at",
-                           f"127.0.0.1:{node.port}"], capture_output=True, text=True, check=False)
+    done = forking.run(command, "--json", "--at", f"127.0.0.1:{node.port}")
     assert done.returncode == 2, done
     told = json.loads(done.stdout)
     return told.get("attention") or told["findings"]

@@ -10,7 +10,7 @@ import pytest
 
 from tests.e2e.certificates import needs_openssl
 from tests.e2e.cluster import accepted
-from tests.e2e.conftest import in_databases
+from tests.e2e.conftest import in_databases, long_cases
 from tests.e2e.server import eventually, read_reply_line, read_to_end
 from tests.resp_kv.rig import encode
 
@@ -99,7 +99,7 @@ def test_a_cluster(cluster, placement):
     check_departures(cluster[0].socket, client, database)
 
 
-@pytest.mark.parametrize("leave", [close, reset])
+@pytest.mark.parametrize("leave", [*long_cases(close), reset])
 def test_nothing_begins_when_the_replicas_are_back_too_late(cluster, leave):
     client = cluster[0].client()
     before = dropped_by(client)
@@ -124,7 +124,7 @@ def test_wait_ends_the_connection(cluster):
     assert client.get("a") == b"1"
 
 
-@pytest.mark.parametrize("leave", [close, reset])
+@pytest.mark.parametrize("leave", [close, *long_cases(reset)])
 def test_slow_scripts_that_have_gone_to_their_leader_are_dropped_too(cluster, leave):
     client = cluster[0].client(db=1)
     eventually(lambda: accepted(partial(client.set, "n", 0)))

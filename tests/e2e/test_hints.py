@@ -9,7 +9,7 @@ from tests.e2e.server import eventually
 
 @pytest.fixture
 def cluster(tmp_path):
-    with Cluster(tmp_path) as cluster:
+    with Cluster(tmp_path, *FEW_PARTITIONS) as cluster:
         yield cluster
 
 

@@ -1,7 +1,5 @@
 """Moving in: everything that a real Redis holds arrives, and a second look proves it."""
 
-import subprocess
-import sys
 
 import pytest
 import redis
@@ -9,18 +7,17 @@ import redis
 from resp_kv.cli.transfer import importing
 from tests.e2e.forking import run
 from tests.e2e.moving_in.sources import observed
-from tests.e2e.server import ROOT
-from tests.e2e.two_servers import redis_server, resp_kv_server
+from tests.e2e.two_servers import redis_server
 
 LIFE_S = 100_000
 
 
 @pytest.fixture
-def servers(tmp_path):
-    for name in ("redis", "ours"):
-        (tmp_path / name).mkdir()
-    with redis_server(tmp_path / "redis") as source, resp_kv_server(tmp_path / "ours") as target:
-        yield source, target
+def servers(tmp_path, node):
+    (tmp_path / "redis").mkdir()
+    node.client().function_flush()
+    with redis_server(tmp_path / "redis") as source:
+        yield source, node.port
 
 
 def run_import(source, target):
@@ -165,9 +162,7 @@ def test_databases_that_the_asked_node_does_not_list(cluster, servers, monkeypat
 @pytest.mark.parametrize("command", ["status", "doctor", "backup"])
 def test_the_old_server_is_not_taken_for_a_node(servers, tmp_path, command):
     where = [str(tmp_path / "backups")] * (command == "backup")
-    done = subprocess.run(
-        [sys.executable, "-m", "resp_kv", command, *where, "--at", f"127.0.0.1:{servers[0]}"],
-        capture_output=True, text=True, cwd=ROOT, timeout=120)
+    done = run(command, *where, "--at", f"127.0.0.1:{servers[0]}")
     assert done.returncode and "is a Redis" in done.stdout + done.stderr
 
 

@@ -1,6 +1,6 @@
 """Kill -9 at random moments under load: nothing acknowledged is lost, nothing deleted comes back.
 
-KILL_ROUNDS and KILL_SEED lengthen and repeat a run.
+KILL_ROUNDS and KILL_SEED lengthen and repeat the run that is marked `long`.
 """
 
 import os
@@ -17,14 +17,15 @@ SMALL = ("--memtable-bytes", "1mb", "--block-cache-bytes", "2mb", "--log-bytes-m
 
 
 @pytest.mark.timeout(600)
-def test_kill_at_random_moments(make_node):
+@pytest.mark.parametrize("rounds", [8, pytest.param(ROUNDS, marks=pytest.mark.long)])
+def test_kill_at_random_moments(make_node, rounds):
     """So little memory that flushes and compactions run all the time."""
     chance = random.Random(SEED)
     node = make_node(*SMALL, start=False)
     models = {database: {} for database in range(4)}
     acknowledged = steps = 0
     current = None
-    for number in range(ROUNDS):
+    for number in range(rounds):
         node.start("--appendfsync", chance.choice(["always", "everysec", "no"]))
         if number:
             models = current.compare()
@@ -38,7 +39,7 @@ def test_kill_at_random_moments(make_node):
         acknowledged += current.end()
     node.start()
     current.compare()
-    assert acknowledged > 100 * ROUNDS
+    assert acknowledged > 100 * rounds
     assert steps > 0, "the load was too small: nothing was flushed"
     assert "damaged" not in node.log
 

@@ -2,7 +2,7 @@
 
 import itertools
 
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.server import eventually
 
 KEYS = 1000
@@ -25,7 +25,7 @@ def test_the_node_with_the_clients_leads_everything_until_it_dies(tmp_path):
         return "none" not in favoured and not any(info["commit_logs_led"] for info in shown)
 
     rounds = itertools.count(1)
-    with Cluster(tmp_path, "--leader-affinity-rate", "100") as cluster:
+    with Cluster(tmp_path, *FEW_PARTITIONS, "--leader-affinity-rate", "100") as cluster:
         first, second, third = clients = cluster.clients()
         assert [client.info("cluster")["favoured_node_changes"] for client in clients] == [0] * 3
         eventually(leads_alone)

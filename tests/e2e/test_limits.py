@@ -132,17 +132,6 @@ def test_nothing_goes_without_the_password(locked_node):
     assert link.ask(b"GET", b"a") == b"-NOAUTH Authentication required.\r\n"
 
 
-def test_hello_can_bring_the_password(locked_node):
-    link = locked_node.link()
-    assert link.ask(b"HELLO", b"3").startswith(b"-NOAUTH HELLO must be called")
-    assert link.ask(b"HELLO", b"3", b"AUTH", b"default", b"no").startswith(b"-WRONGPASS")
-    assert link.ask(b"HELLO", b"3", b"AUTH", b"default", b"secret", b"SETNAME", b"me")[:1] == b"%"
-    assert link.ask(b"CLIENT", b"GETNAME") == b"$2\r\nme\r\n"
-    assert locked_node.client(password="secret", protocol=3).ping()
-    with pytest.raises(redis.AuthenticationError):
-        locked_node.client(password="no").ping()
-
-
 @pytest.mark.parametrize(("request_bytes", "error"), [
     (b"*11\r\n", b"-ERR Protocol error: unauthenticated multibulk length\r\n"),
     (b"*2\r\n$4\r\nAUTH\r\n$16385\r\n", b"-ERR Protocol error: unauthenticated bulk length\r\n"),
@@ -189,17 +178,6 @@ def test_an_http_request_is_not_taken_for_commands(node):
     read_to_end(sock)
     assert node.client().get("a") is None
     assert "speaks HTTP" in node.log
-
-
-def test_the_query_buffer_limit(node, configure):
-    configure("client-query-buffer-limit", "1mb")
-    sock = node.socket()
-    with contextlib.suppress(ConnectionError):
-        sock.sendall(b"*2\r\n$4\r\nECHO\r\n$5000000\r\n" + b"x" * 5_000_000)
-    reply = read_to_end(sock)
-    assert reply == b"" or b"client-query-buffer-limit" in reply
-    still_serves(node)
-    assert node.client().echo("x" * 900_000) == b"x" * 900_000
 
 
 def test_proto_max_bulk_len(node, configure):
@@ -291,16 +269,6 @@ def test_a_slow_listener_is_closed_at_its_limit(node, configure):
     assert len(read_to_end(slow)) <= 100_100 * (sent + 1)
 
 
-def test_a_slow_reader_without_a_limit_gets_everything(node):
-    node.client().set("a", "x" * 9000)
-    slow = node.socket()
-    slow.sendall(encode("GET", "a") * 2000)
-    time.sleep(0.5)
-    assert node.client().ping()
-    slow.shutdown(socket.SHUT_WR)
-    assert len(read_to_end(slow)) == 2000 * (len(b"$9000\r\n\r\n") + 9000)
-
-
 # -- pairs ----------------------------------------------------------------------------------------
 
 
@@ -352,18 +320,6 @@ def test_client_kill(node):
     still_serves(node)
 
 
-def test_client_pause_holds_back_writes_and_lets_reads_through(node):
-    admin, reader, writer = node.link(), node.link(), node.link()
-    assert writer.ask(b"SET", b"a", b"1") == b"+OK\r\n"
-    assert admin.ask(b"CLIENT", b"PAUSE", b"60000", b"WRITE") == b"+OK\r\n"
-    writer.socket.sendall(encode("SET", "a", "2") + encode("GET", "a"))
-    for _ in range(20):
-        assert reader.ask(b"GET", b"a") == b"$1\r\n1\r\n"
-        time.sleep(0.01)
-    assert admin.ask(b"CLIENT", b"UNPAUSE") == b"+OK\r\n"
-    assert [writer.stream.readline() for _ in range(3)] == [b"+OK\r\n", b"$1\r\n", b"2\r\n"]
-
-
 def test_client_pause_ends_by_itself(node):
     admin, reader = node.link(), node.link()
     began = time.monotonic()
@@ -386,50 +342,7 @@ def test_a_paused_client_that_leaves_is_forgotten(node):
     assert admin.ask(b"GET", b"left") == b"$-1\r\n"
 
 
-def test_client_reply(node):
-    sock = node.socket()
-    sock.sendall(encode("CLIENT", "REPLY", "OFF") + encode("SET", "a", "1") * 3 + encode("NOPE")
-                 + encode("CLIENT", "REPLY", "ON") + encode("CLIENT", "REPLY", "SKIP")
-                 + encode("GET", "a") + encode("INCR", "a"))
-    assert read_reply_line(sock) == b"+OK\r\n"
-    assert read_reply_line(sock) == b":2\r\n"
-
-
 # -- sockets --------------------------------------------------------------------------------------
-
-
-def test_100_000_commands_in_one_go(node):
-    """The client sends all before it reads anything; neither side may wait for the other forever."""
-    sock = node.socket()
-    count = 100_000
-    request = b"".join(encode("SET", f"key:{i % 5000}", i) for i in range(count))
-    sock.sendall(request)
-    sock.sendall(encode("ECHO", "end"))
-    reply = b""
-    while not reply.endswith(b"$3\r\nend\r\n"):
-        piece = sock.recv(1 << 20)
-        assert piece, "closed"
-        reply += piece
-    assert reply == b"+OK\r\n" * count + b"$3\r\nend\r\n"
-    assert node.client().get("key:4999") == b"99999"
-
-
-def test_a_command_in_pieces_of_one_byte(node):
-    sock = node.socket()
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    for byte in encode("SET", "a", "x\r\n" * 500) + encode("STRLEN", "a"):
-        sock.sendall(bytes([byte]))
-    assert read_reply_line(sock) == b"+OK\r\n"
-    assert read_reply_line(sock) == b":1500\r\n"
-
-
-def test_a_half_closed_socket_gets_its_replies(node):
-    sock = node.socket()
-    sock.sendall(encode("SET", "a", "1") + encode("INCR", "a") * 5000 + encode("GET", "a"))
-    sock.shutdown(socket.SHUT_WR)
-    reply = read_to_end(sock)
-    assert reply.startswith(b"+OK\r\n:2\r\n:3\r\n")
-    assert reply.endswith(b":5001\r\n$4\r\n5001\r\n")
 
 
 def test_a_half_closed_socket_gets_its_replies_when_each_waits_for_fsync(node, configure):

@@ -2,14 +2,15 @@
 
 import re
 import signal
+import subprocess
 
 import pytest
 import redis
 
-from tests.e2e.local_cluster import END_S, LocalCluster, needs_clusters, until
+from tests.e2e.cluster import accepted
+from tests.e2e.local_cluster import END_S, LocalCluster, until
 from tests.e2e.server import eventually
-
-pytestmark = [needs_clusters, pytest.mark.slow]
+from tests.e2e.test_backup import run
 
 
 @pytest.fixture(scope="module")
@@ -21,14 +22,6 @@ def cluster(tmp_path_factory):
 
 def values(cluster, number, keys):
     return [cluster.client(number).get(key) for key in keys]
-
-
-def test_every_node_serves_every_key(cluster):
-    keys = [f"key:{number}" for number in range(60)]
-    for position, key in enumerate(keys):
-        assert cluster.client(1 + position % 3).set(key, key)
-    for number in cluster.numbers:
-        assert values(cluster, number, keys) == [key.encode() for key in keys]
 
 
 def test_the_greeting_names_a_whole_database_first(cluster):
@@ -57,6 +50,48 @@ def test_all_agree_about_the_slots(cluster):
     assert port in {row[2][1] for row in cluster.client(2).execute_command("CLUSTER", "SLOTS")}
 
 
+def url_of(cluster, database):
+    return f"redis://{cluster.address(1)}/{database}"
+
+
+def described(client):
+    info = client.info()
+    assert client.info("cluster")["cluster_enabled"] == info["cluster_enabled"]
+    return info["redis_mode"], info["cluster_enabled"]
+
+
+def test_info_follows_the_selected_database(cluster):
+    """Libraries choose their client by `cluster_enabled`, and a cluster client takes only database 0."""
+    client = redis.from_url(url_of(cluster, 1), single_connection_client=True)
+    assert described(client) == ("standalone", 0)
+    assert b"cluster_enabled:0" in client.eval("return redis.call('INFO', 'cluster')", 1, "key")
+    assert client.pipeline().set("key", 1).info("cluster").execute()[1]["cluster_enabled"] == 0
+    client.select(0)
+    assert described(client) == ("cluster", 1)
+
+
+def test_cluster_still_answers_and_no_field_is_lost(cluster):
+    whole, spread = [redis.from_url(url_of(cluster, database)) for database in (1, 0)]
+    assert whole.cluster("info")["cluster_state"] == "ok"
+    assert len(whole.cluster("nodes")) == 3
+    assert whole.info("cluster").keys() == spread.info("cluster").keys()
+    host, port = cluster.address(1).split(":")
+    words = ["redis-cli", "-c", "-h", host, "-p", port, "-n", "1", "MSETNX", "c", "1", "d", "2"]
+    assert subprocess.run(words, capture_output=True, check=True).stdout == b"1\n"
+
+
+def test_the_port_of_cluster_clients_reports_a_cluster_in_every_database(cluster):
+    port = redis.from_url(url_of(cluster, 0)).config_get("cluster-client-port")["cluster-client-port"]
+    assert described(redis.Redis("127.0.0.1", int(port), db=1)) == ("cluster", 1)
+
+
+def test_import_copies_between_a_whole_and_a_spread_database(cluster):
+    redis.from_url(url_of(cluster, 3)).mset({f"key:{number}": number for number in range(50)})
+    run("import", url_of(cluster, 3), "--to", url_of(cluster, 0))
+    run("import", url_of(cluster, 0), "--to", url_of(cluster, 4))
+    assert redis.from_url(url_of(cluster, 4)).dbsize() == 50
+
+
 def test_data_is_there_after_a_stop_of_all(cluster):
     assert cluster.client(1).set("a", "1")
     cluster.runs[-1].send_signal(signal.SIGINT)
@@ -70,7 +105,7 @@ def test_one_dies_comes_back_and_all_stop(cluster):
     assert cluster.client(1).set("before", "1")
     cluster.kill(2)
     until(first, "node 2 was killed by SIGKILL")
-    assert eventually(lambda: written(cluster.client(3), "while"), END_S)
+    assert eventually(lambda: accepted(lambda: cluster.client(3).set("while", "1")), END_S)
     assert values(cluster, 1, ["before", "while"]) == [b"1", b"1"]
     second = cluster.run()
     assert "starting node 2;" in second.before
@@ -81,16 +116,10 @@ def test_one_dies_comes_back_and_all_stop(cluster):
     assert second.wait(END_S) == 0
 
 
-def test_five_nodes_in_two_data_centres(tmp_path):
-    with LocalCluster(tmp_path / "cluster", "--nodes", "5", "--dc", "a:3,b:2", nodes=5) as cluster:
-        assert cluster.client(5).set("a", "1")
-        assert [cluster.client(number).get("a") for number in cluster.numbers] == [b"1"] * 5
+@pytest.mark.parametrize("dcs, nodes", [("a:1,b:1", 2), pytest.param("a:3,b:2", 5, marks=pytest.mark.long)])
+def test_nodes_in_two_data_centres(tmp_path, dcs, nodes):
+    with LocalCluster(tmp_path / "cluster", "--nodes", str(nodes), "--dc", dcs, nodes=nodes) as cluster:
+        assert cluster.client(nodes).set("a", "1")
+        assert [cluster.client(number).get("a") for number in cluster.numbers] == [b"1"] * nodes
         assert cluster.client(1).config_get("node-dc") == {"node-dc": "a"}
-        assert cluster.client(5).config_get("node-dc") == {"node-dc": "b"}
-
-
-def written(client, key):
-    try:
-        return client.set(key, "1")
-    except redis.RedisError:
-        return False
+        assert cluster.client(nodes).config_get("node-dc") == {"node-dc": "b"}

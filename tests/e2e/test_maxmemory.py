@@ -1,14 +1,13 @@
 """Real nodes under a memory limit. `make bench-memory` does the same with ten times the limit in data."""
 
 import resource
-import subprocess
-import sys
 
 import pytest
 import redis
 
 from benchmarks.memory import load
 from benchmarks.memory.cases import peak_mb
+from tests.e2e import forking
 from tests.e2e.local_cluster import LocalCluster
 from tests.e2e.server import eventually
 from tests.e2e.test_processes import new_pair
@@ -30,8 +29,7 @@ def read(client, megabytes):
 
 
 def doctor(node):
-    return subprocess.run([sys.executable, "-m", "resp_kv", "doctor", "--at", f"127.0.0.1:{node.port}"],
-                          capture_output=True, text=True, check=False).stdout
+    return forking.run("doctor", "--at", f"127.0.0.1:{node.port}").stdout
 
 
 def test_memory_goes_back_when_maxmemory_is_lowered(make_node):

@@ -12,7 +12,7 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from resp_kv.metrics.catalogue import METRICS
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.server import eventually, read_to_end
 from tests.e2e.two_servers import free_port
 
@@ -83,7 +83,7 @@ def is_served(port):
 def test_a_cluster_sees_who_is_gone(tmp_path):
     """A node that waits for others is not ready; one that has lost some is."""
     ports = [free_port() for _ in range(3)]
-    with Cluster(tmp_path, start=False) as cluster:
+    with Cluster(tmp_path, *FEW_PARTITIONS, start=False) as cluster:
         for number, port in enumerate(ports):
             cluster[number].options += ("--metrics-port", str(port))
         cluster[0].start()

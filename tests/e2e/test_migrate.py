@@ -5,17 +5,16 @@ import socket
 
 import pytest
 
-from tests.e2e.two_servers import Link, encoded, redis_server, resp_kv_server
+from tests.e2e.two_servers import Link, encoded, redis_server
 
 pytestmark = pytest.mark.skipif(
     shutil.which("redis-server") is None, reason="redis-server is not installed")
 
 
 @pytest.fixture(scope="module")
-def ports(tmp_path_factory):
-    with redis_server(tmp_path_factory.mktemp("redis")) as real, \
-            resp_kv_server(tmp_path_factory.mktemp("resp-kv")) as ours:
-        yield real, ours
+def ports(tmp_path_factory, shared_node):
+    with redis_server(tmp_path_factory.mktemp("redis")) as real:
+        yield real, shared_node.port
 
 
 @pytest.fixture

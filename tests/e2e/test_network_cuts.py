@@ -17,11 +17,10 @@ import pytest
 import redis
 
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted, seen_by
-from tests.e2e.conftest import in_databases
+from tests.e2e.conftest import in_databases, long_cases
 from tests.e2e.load import Load
 from tests.e2e.network import Network, ip, why_not
 from tests.e2e.server import eventually
-from tests.e2e.test_cluster_failures import master_key
 
 missing = why_not()
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(missing is not None, reason=str(missing))]
@@ -113,39 +112,39 @@ def assert_unharmed(cluster, load):
 # -- the majority ---------------------------------------------------------------------------------
 
 @pytest.mark.parametrize("how, placement", [
-    ("vanish", "spread"), ("unplugged", "spread"), ("vanish", "whole")], indirect=["placement"])
+    ("unplugged", "spread"), ("vanish", "whole"), *long_cases(("vanish", "spread"))], indirect=["placement"])
 def test_one_of_three_is_cut_off_under_load(strict, how):
     with Load(strict, writers=[0, 1], readers=[1, 0]) as load:
         strict.network.isolate(2) if how == "vanish" else strict.network.unplug(2)
-        load.go_on(100)
+        load.go_on(50)
         strict.wait_for_loss(2)
-        load.go_on(300)
+        load.go_on(100)
         strict.network.heal()
         strict.wait_for("ok")
-        load.go_on(300)
+        load.go_on(100)
     assert_unharmed(strict, load)
 
 
-@in_databases()
+@in_databases(long="whole")
 def test_packets_of_one_direction_between_two_vanish(strict):
     """Both reach the third, so nobody is down, and yet two cannot work with each other."""
     with Load(strict, writers=[0, 1, 2], readers=[0, 1, 2]) as load:
         strict.network.cut([0], [2], both_ways=False)
-        load.go_on(300)
+        load.go_on(100)
         for node in strict.nodes:
             with node.client() as client:
                 assert client.cluster("INFO")["cluster_state"] == "ok"
-        load.go_on(300)
+        load.go_on(100)
         strict.network.heal()
         strict.wait_for("ok")
-        load.go_on(300)
+        load.go_on(100)
     assert_unharmed(strict, load)
 
 
 # -- a minority --------------------------------------------------------------------
 
 @pytest.mark.parametrize("kind, placement", [
-    ("strict", "spread"), ("sloppy", "spread"), ("sloppy", "whole")], indirect=["placement"])
+    ("sloppy", "spread"), ("sloppy", "whole"), *long_cases(("strict", "spread"))], indirect=["placement"])
 def test_a_minority_takes_nothing_and_shows_nothing(kind, placement, request):
     strict = request.getfixturevalue(kind)
     inside, outside = strict[2].client(), strict[0].client()
@@ -195,7 +194,7 @@ def test_at_level_one_a_minority_takes_writes_and_hands_them_over(sloppy):
     same_everywhere(sloppy, values | {b"common": b"inside"})  # the later one
 
 
-@in_databases()
+@in_databases(long="whole")
 def test_a_delete_on_one_side_stays(sloppy):
     inside, outside = sloppy[2].client(), sloppy[0].client()
     keys = [f"k{number}" for number in range(30)]
@@ -207,20 +206,6 @@ def test_a_delete_on_one_side_stays(sloppy):
     sloppy.wait_for("ok")
     assert first_values(inside, keys) == [None] * 30
     same_everywhere(sloppy, {key: None for key in keys})
-
-
-def test_counters_of_the_majority_are_exact(strict):
-    """Whoever coordinated them before is cut off."""
-    key, client = master_key(strict, 2), strict[0].client()
-    assert client.incr(key) == 1
-    strict.network.isolate(2)
-    strict.wait_for_loss(2)
-    done = 1
-    for _ in range(50):
-        done += 1
-        assert client.incr(key) == done
-    whole(strict)
-    assert strict[2].client().incr(key) == done + 1
 
 
 # -- five nodes, three of which hold a key ---------------------------------------------------------

@@ -2,10 +2,10 @@
 
 import os
 import subprocess
-import sys
 
 import pytest
 
+from tests.e2e import forking
 from tests.e2e.server import Node
 
 LONG, DEEP = "a" * 300, "a/" * 1500
@@ -13,8 +13,8 @@ IN_DELETED_FOLDER = ("sh", "-c", 'cd "$(mktemp -d)" && rmdir "$PWD" && exec "$@"
 
 
 def refusal(folder, *words, inside=()):
-    done = subprocess.run([*inside, sys.executable, "-m", "resp_kv", *words], cwd=folder,
-                          capture_output=True, text=True, timeout=120)
+    done = forking.run(*words, cwd=folder) if not inside else subprocess.run(
+        [*inside, *forking.PROGRAM, *words], cwd=folder, capture_output=True, text=True, timeout=120)
     assert done.returncode == 1 and done.stderr.startswith("resp-kv: "), done.stderr
     assert "Traceback" not in done.stderr and not os.listdir(folder)
     return done.stderr

@@ -2,13 +2,12 @@
 
 import json
 import shutil
-import subprocess
-import sys
 
 import pytest
 import redis
 
 from resp_kv.shell.storage.own_files import UNSYNCED_FILE
+from tests.e2e import forking
 from tests.e2e.bad_disk import BadDisk
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted, reached_by, texts
 from tests.e2e.damage.rig import await_mending, scrub_now, settle
@@ -17,7 +16,7 @@ from tests.e2e.server import eventually
 from tests.rot import blocks_with, flip, tables_in
 
 SUSPECT = "may have lost its latest writes"
-KEYS = [f"lock:{number}" for number in range(100)]
+KEYS = [f"lock:{number}" for number in range(40)]
 
 
 @pytest.fixture
@@ -49,8 +48,7 @@ def is_verified(node):
 
 
 def tool(node, *words):
-    return subprocess.run([sys.executable, "-m", "resp_kv", *words, "--at", f"{node.host}:{node.port}"],
-                          capture_output=True, text=True, timeout=60)
+    return forking.run(*words, "--at", f"{node.host}:{node.port}")
 
 
 def lose_locks(cluster):
@@ -152,8 +150,7 @@ def test_a_salvaged_member_is_suspect(cluster):
     node, salvaged = cluster[0], cluster[0].folder / "salvaged"
     assert node.stop() == 0
     flip(tables_in(node.data)[0], 100)
-    done = subprocess.run([sys.executable, "-m", "resp_kv", "check", node.data, "--salvage", salvaged],
-                          capture_output=True, text=True, timeout=60)
+    done = forking.run("check", node.data, "--salvage", salvaged)
     assert "were lost" in done.stderr
     shutil.rmtree(node.data)
     salvaged.rename(node.data)

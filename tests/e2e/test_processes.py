@@ -2,12 +2,12 @@
 
 import contextlib
 import os
-import shutil
 import signal
 
 import pytest
 import redis
 
+from tests.e2e.cluster import FEW_PARTITIONS
 from tests.e2e.server import Node, eventually
 from tests.e2e.two_servers import free_port
 
@@ -35,7 +35,7 @@ def processes(node):
 def new_pair(folder, *options):
     """Two behind one port, or a node that can become such."""
     folder.mkdir(exist_ok=True)
-    node = Node(folder, "--processes", "2", *options)
+    node = Node(folder, "--processes", "2", *FEW_PARTITIONS, *options)
     node.port = free_port(3)
     return node
 
@@ -46,7 +46,7 @@ def pair(tmp_path):
         yield node
 
 
-def test_each_serves_every_key(pair):
+def test_each_serves_every_key_and_a_second_pair_is_refused(pair, tmp_path):
     one, other = processes(pair).values()
     for number in range(100):
         assert one.set(f"k{number}", number)
@@ -56,9 +56,13 @@ def test_each_serves_every_key(pair):
         assert sorted(node.port for node in client.get_nodes()) == [pair.port + 1, pair.port + 2]
         assert sum(int(client.get(f"k{number}")) for number in range(100)) == sum(range(100)) + 1
     assert "2 members" in pair.log and "of 3 copies" not in pair.log
+    second = new_pair(tmp_path / "second")
+    second.port = pair.port
+    second.start(wait=False)
+    assert second.process.wait(60) == 1 and f"port {pair.port} is already in use" in second.log
 
 
-def test_one_that_dies_comes_back(pair):
+def test_one_that_dies_comes_back_and_shutdown_is_for_all(pair):
     found = processes(pair)
     for number in range(100):
         found[min(found)].set(number, number)
@@ -71,6 +75,10 @@ def test_one_that_dies_comes_back(pair):
 
     eventually(is_whole)
     assert "was killed by SIGKILL, and is started again" in pair.log
+    with pytest.raises(redis.ConnectionError):
+        pair.client().execute_command("SHUTDOWN")
+        pair.client().ping()
+    assert pair.process.wait(60) == 0
 
 
 def test_one_stop_for_all_and_the_data_of_all_again(pair):
@@ -100,18 +108,9 @@ def answers(port):
         return redis.Redis(port=port, socket_timeout=60, retry=None).ping()
 
 
-def test_shutdown_is_for_all(pair):
-    processes(pair)
-    with pytest.raises(redis.ConnectionError):
-        pair.client().execute_command("SHUTDOWN")
-        pair.client().ping()
-    assert pair.process.wait(60) == 0
-
-
 def test_a_node_with_data_gets_company(tmp_path):
-    with new_pair(tmp_path) as node:
-        node.stop()
-        shutil.rmtree(node.data)
+    with contextlib.ExitStack() as stack:
+        node = stack.push(new_pair(tmp_path))
         node.start("--processes", "1")
         node.client().mset({f"k{number}": number for number in range(100)})
         node.client().rpush("list", *range(10))
@@ -121,15 +120,6 @@ def test_a_node_with_data_gets_company(tmp_path):
         for client in found.values():
             assert None not in client.mget([f"k{number}" for number in range(100)])
             assert client.lrange("list", 0, -1) == [b"%d" % number for number in range(10)]
-
-
-def test_what_is_wrong_is_said_once(pair, tmp_path):
-    processes(pair)
-    other = new_pair(tmp_path / "other")
-    other.port = pair.port
-    other.start(wait=False)
-    assert other.process.wait(60) == 1
-    assert f"port {pair.port} is already in use" in other.log
 
 
 def test_one_leaves_and_another_machine_comes(pair, tmp_path):

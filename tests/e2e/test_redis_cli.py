@@ -154,6 +154,7 @@ def test_cluster_check(cluster_cli):
     assert b"[OK] All 16384 slots covered." in done.stdout, done.stdout
     assert b"[OK] All nodes agree about slots configuration." in done.stdout
     assert done.returncode == 0
+    assert "All 16384 slots covered" in cluster_cli("--cluster", "fix", f"127.0.0.1:{cluster_cli.port}")
 
 
 def test_cluster_info(cluster_cli):

@@ -1,7 +1,6 @@
 """`resp-kv status` and `resp-kv cluster restart` on three nodes, while clients go on."""
 
 import json
-import subprocess
 import sys
 import threading
 
@@ -10,7 +9,7 @@ import redis
 
 from tests.e2e import forking
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
-from tests.e2e.server import ROOT, eventually
+from tests.e2e.server import eventually
 
 pytestmark = pytest.mark.slow
 
@@ -36,7 +35,7 @@ class Client(threading.Thread):
         self.errors, self.stopping = [], threading.Event()
 
     def run(self):
-        while not self.stopping.is_set():
+        while not self.stopping.wait(0.005):
             try:
                 self.step(self.nodes[self.node])
             except redis.ConnectionError:
@@ -111,8 +110,7 @@ def test_status(cluster):
 
 
 def test_status_of_a_node_alone(node):
-    done = subprocess.run([sys.executable, "-m", "resp_kv", "status", "--at", f"127.0.0.1:{node.port}"],
-                          cwd=ROOT, capture_output=True, text=True, timeout=60)
+    done = resp_kv([node], "status")
     assert done.returncode == 0 and "healthy" in done.stdout
 
 

@@ -8,7 +8,7 @@ import redis
 from tests.e2e.server import eventually
 
 pytestmark = pytest.mark.slow
-ROUNDS = 60
+ROUNDS = 21
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ import redis
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.running.doctor import doctor
 from resp_kv.cli.running.restart import restart_one
-from tests.e2e.cluster import Cluster, reached_by
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster, reached_by
 from tests.e2e.conftest import PATIENT
 from tests.e2e.network import Network, why_not
 from tests.e2e.server import Node, eventually
@@ -37,7 +37,7 @@ class Standalone(Cluster):
 
     def __init__(self, folder, conf=BEFORE, acl=None, **options):
         self.conf, self.acl = conf, acl
-        super().__init__(folder, *PATIENT, *self.mode, **options)
+        super().__init__(folder, *PATIENT, *FEW_PARTITIONS, *self.mode, **options)
 
     def make_node(self, place, number, options):
         node = super().make_node(place, number, options)
@@ -236,7 +236,7 @@ def test_a_node_that_was_cut_off_catches_up(tmp_path):
 
 
 def test_the_doctor_reports_differing_users(tmp_path, capsys):
-    with Cluster(tmp_path, *PATIENT) as cluster:
+    with Cluster(tmp_path, *PATIENT, *FEW_PARTITIONS) as cluster:
         first, second, third = [f"127.0.0.1:{node.port}" for node in cluster.nodes]
         doctor(first, "", as_json=True)
         assert "users differ" not in capsys.readouterr().out

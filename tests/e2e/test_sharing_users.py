@@ -7,7 +7,6 @@ import pytest
 import redis
 
 from resp_kv.cli.running.doctor import doctor
-from tests.e2e.cluster import FEW_PARTITIONS
 from tests.e2e.server import Node, eventually
 from tests.e2e.test_shared_users import (
     AFTER,
@@ -28,7 +27,7 @@ BOB = f"user bob on >b {ALL}\n"
 
 
 class Default(Standalone):
-    mode = FEW_PARTITIONS
+    mode = ()
 
 
 def states(cluster):

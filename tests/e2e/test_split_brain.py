@@ -4,7 +4,6 @@ tests/resp_kv/routing/test_split_brain.py has the same scenarios with a fixed or
 """
 
 import itertools
-import shutil
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -129,18 +128,6 @@ def test_clients_at_both_ends_of_a_cut_link_share_one_order(cluster, races, seco
     assert [pair for pair in locks if set(pair) != {True, None}] == []
 
 
-@QUICK_OR_LONG
-def test_serial_commands_are_served_at_a_node_that_does_not_reach_the_first_replica(cluster, races, seconds):
-    slot = Slot(cluster)
-    first, _, third = slot.clients
-    for client in (first, third):
-        client.execute_command("KV.CONSISTENCY", "READ", "SERIAL", "WRITE", "SERIAL")
-    slot.cut(0, 2)
-    replies = [outcome(client.incr, f"{slot.tag}n")
-               for _ in rounds(races, seconds) for client in (first, third)]
-    assert replies == list(range(1, 2 * races + 1))
-
-
 @pytest.mark.parametrize("database", [0, pytest.param(1, marks=pytest.mark.long)])
 def test_a_transfer_of_a_coordinator_that_is_cut_off_is_whole_or_absent(cluster, database):
     """The coordinator is busy with the accounts up to the cut, so it has nothing to read from the others."""
@@ -166,35 +153,3 @@ def test_a_transfer_of_a_coordinator_that_is_cut_off_is_whole_or_absent(cluster,
     slot.repair()
     moved = 10 * sent.count(b"OK")
     assert slot.balances(keys) in [(100 - amount, 99 + amount, 101) for amount in (moved, moved + 10)]
-
-
-def test_no_command_fails_while_a_node_with_an_empty_disk_is_refilled(cluster):
-    slots = [Slot(cluster) for _ in range(30)]
-    clients, errors = [cluster[number].client() for number in (0, 1)], []
-
-    def write_to_all(count):
-        for slot, client in zip(slots, itertools.cycle(clients)):
-            replies = [outcome(client.incr, f"{slot.tag}n"), outcome(client.lpush, f"{slot.tag}l", "x"),
-                       outcome(client.hset, f"{slot.tag}h", count, 1)]
-            if replies != [count, count, 1]:
-                errors.append(replies)
-
-    write_to_all(1)
-    cluster.kill(2)
-    shutil.rmtree(cluster[2].data)
-    cluster.wait_for_loss(2)
-    cluster[2].start(wait=False)
-    counts, end = itertools.count(2), time.monotonic() + 120
-    while not errors and not is_refilled(cluster[2]):
-        assert time.monotonic() < end, cluster.logs
-        write_to_all(next(counts))
-    write_to_all(next(counts))
-    assert errors == [], cluster.logs
-
-
-def is_refilled(node):
-    with node.client() as client:
-        shown = outcome(client.info, "cluster")
-        state = outcome(client.cluster, "INFO")
-    return isinstance(shown, dict) and isinstance(state, dict) and state["cluster_state"] == "ok" and (
-        shown.get("repair_partitions_refilling") == 0)

@@ -15,7 +15,7 @@ from cluster.placement.document import Member, found, from_json
 from cluster.placement.keys import stored_key
 from resp_kv.shell.cluster.handshake import PROTOCOL
 from tests.e2e.bus import Caller
-from tests.e2e.cluster import SECRET, Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, SECRET, Cluster
 from tests.e2e.server import Node, eventually, read_to_end
 from tests.e2e.two_servers import TIMEOUT_S
 
@@ -24,7 +24,7 @@ NOBODY = "f" * 40
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster")) as made:
+    with Cluster(tmp_path_factory.mktemp("cluster"), *FEW_PARTITIONS) as made:
         yield made
 
 
@@ -102,7 +102,7 @@ def test_open_connections_keep_nobody_out(tmp_path):
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(4096, hard), hard))
     held = []
     try:
-        with Cluster(tmp_path, start=False) as cluster:
+        with Cluster(tmp_path, *FEW_PARTITIONS, start=False) as cluster:
             for node in cluster.nodes:
                 node.start(wait=False, preexec_fn=few_files)
             for node in cluster.nodes:

@@ -11,8 +11,7 @@ import redis
 
 from tests.e2e import forking
 from tests.e2e.certificates import make_certificates, needs_openssl, tls_options
-from tests.e2e.cluster import SMALL, reached_by, texts
-from tests.e2e.cluster import Cluster as SpreadCluster
+from tests.e2e.cluster import SMALL, Cluster, texts
 from tests.e2e.server import Node, eventually
 
 pytestmark = pytest.mark.slow
@@ -21,18 +20,6 @@ FEW = ("--cluster-partitions", "4")
 STANDALONE = ("--cluster-standalone", "yes")
 VALUE_BYTES, ITEMS = 1000, 1500
 PATIENCE_S = 40
-
-
-class Cluster(SpreadCluster):
-    def is_settled(self, client, state):
-        """Standalone nodes refuse CLUSTER INFO."""
-        if STANDALONE[0] not in self.options:
-            return super().is_settled(client, state)
-        try:
-            return client.info("cluster").get("cluster_state") == state and (
-                reached_by(client) >= {node.port for node in self.running()})
-        except redis.RedisError:
-            return False
 
 
 def value_of(number):

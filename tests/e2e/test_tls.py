@@ -5,15 +5,16 @@ import signal
 import socket
 import ssl
 import subprocess
-import sys
 
 import pytest
 import redis
 
+from tests.e2e import forking
 from tests.e2e.certificates import make_certificates, needs_openssl, renew, tls_options
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.conftest import tool
-from tests.e2e.server import ROOT, Node, eventually
+from tests.e2e.server import eventually
+from tests.e2e.two_servers import free_port
 
 pytestmark = needs_openssl
 
@@ -35,7 +36,7 @@ def test_redis_cli(tls_node):
     assert said.stdout == "PONG\n"
 
 
-@pytest.mark.parametrize("protocol", [2, 3])
+@pytest.mark.parametrize("protocol", [pytest.param(2, marks=pytest.mark.long), 3])
 def test_much_in_both_directions(tls_node, protocol):
     """Pipelines of many records, and replies that the socket cannot take at once."""
     client = client_of(tls_node, protocol=protocol)
@@ -122,8 +123,7 @@ def test_certificates_are_read_again(tls_node):
     (("--tls-protocols", "TLSv1.1"), "older ones are not safe"),
 ])
 def test_what_the_start_says(tmp_path, options, said):
-    node = Node(tmp_path, *options)
-    done = subprocess.run(node.command(), cwd=ROOT, capture_output=True, text=True, timeout=60)
+    done = forking.run("serve", "--port", free_port(), "--dir", tmp_path, *options)
     assert done.returncode and said in done.stdout + done.stderr
 
 
@@ -175,10 +175,8 @@ def test_the_command_line(tls_cluster):
     client = redis.Redis(port=node.port, **options_of(folder))
     eventually(lambda: answers(client) and client.cluster("INFO")["cluster_state"] == "ok")
     eventually(lambda: f"127.0.0.1:{node.port}" in tls_cluster[0].client().cluster("NODES"))
-    done = subprocess.run(
-        [sys.executable, "-m", "resp_kv", "cluster", "leave", client.cluster("MYID").decode(), "--at",
-         f"127.0.0.1:{node.port}"], cwd=ROOT, env=os.environ | environment, capture_output=True, text=True,
-        timeout=120)
+    done = forking.run("cluster", "leave", client.cluster("MYID"), "--at", f"127.0.0.1:{node.port}",
+                       env=os.environ | environment)
     assert done.returncode == 0, done.stdout + done.stderr
     assert node.process.wait(120) == 0
 
@@ -189,9 +187,7 @@ def test_the_command_line(tls_cluster):
 ])
 def test_the_command_line_says_what_tls_lacks(tls_node, environment, said):
     environment = {name: value.format(tls_node.certificates) for name, value in environment.items()}
-    done = subprocess.run(
-        [sys.executable, "-m", "resp_kv", "status", "--at", f"127.0.0.1:{tls_node.tls_port}"],
-        cwd=ROOT, env=os.environ | environment, capture_output=True, text=True, timeout=60)
+    done = forking.run("status", "--at", f"127.0.0.1:{tls_node.tls_port}", env=os.environ | environment)
     assert done.returncode == 1 and said in done.stderr
 
 

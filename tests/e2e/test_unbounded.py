@@ -9,7 +9,7 @@ import pytest
 import redis
 
 from resp_kv.rdb.reader import written_length
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.server import Node, eventually
 from tests.resp_kv.commands.keys.test_dump import sealed
 
@@ -32,7 +32,7 @@ def cap_memory(node):
 def clients(request, tmp_path_factory):
     """A client of each node. Database 1 keeps its keys together on a cluster."""
     folder = tmp_path_factory.mktemp("unbounded")
-    with (Node if request.param == "node" else Cluster)(folder) as running:
+    with Node(folder) if request.param == "node" else Cluster(folder, *FEW_PARTITIONS) as running:
         nodes = getattr(running, "nodes", [running])
         for database in (0, 1):
             nodes[0].client(db=database).mset({"string": VALUE, "other": VALUE})

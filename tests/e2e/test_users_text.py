@@ -1,13 +1,12 @@
 """Whatever bytes users put into keys, errors, labels and paths, every output stays intact."""
 
 import os
-import subprocess
-import sys
 import urllib.request
 
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
+from tests.e2e import forking
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.two_servers import free_port
 
@@ -16,9 +15,8 @@ DC = "eu[/west]"
 
 
 def resp_kv(*words, **environment):
-    done = subprocess.run([sys.executable, "-m", "resp_kv", *words], capture_output=True, check=False,
-                          env=os.environ | environment)
-    text = (done.stdout + done.stderr).decode()
+    done = forking.run(*words, env=os.environ | environment)
+    text = done.stdout + done.stderr
     assert "Traceback" not in text and text.replace("\n", "").isprintable(), text
     return text
 

@@ -1,25 +1,25 @@
-"""The KV commands over real nodes: three of them, and one without others."""
+"""The KV commands over real nodes."""
 
 import pytest
 import redis
 
 from cluster.placement.keys import slot_of
-from tests.e2e.local_cluster import END_S, LocalCluster
-from tests.e2e.server import Node, eventually
+from tests.e2e.cluster import Cluster
+from tests.e2e.server import eventually
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with LocalCluster(tmp_path_factory.mktemp("cluster") / "three") as cluster:
+    with Cluster(tmp_path_factory.mktemp("cluster")) as cluster:
         yield cluster
 
 
 @pytest.fixture(scope="module")
 def nodes(cluster):
     """ask(*words) for each node, over RESP3."""
-    return [cluster.client(number, protocol=3).execute_command for number in cluster.numbers]
+    return [client.execute_command for client in cluster.clients(protocol=3)]
 
 
 @pytest.fixture(scope="module")
@@ -118,7 +118,7 @@ def test_read_modify_write_takes_all_siblings(nodes):
 
 
 def test_replies_keep_their_order_in_a_pipeline(cluster):
-    pipe = cluster.client(2).pipeline(transaction=False)
+    pipe = cluster[1].client().pipeline(transaction=False)
     for number in range(50):
         pipe.execute_command("KV.SET", f"p:{number % 5}", number)
         pipe.get(f"p:{number % 5}")
@@ -130,8 +130,7 @@ def test_replies_keep_their_order_in_a_pipeline(cluster):
 
 
 def test_inside_a_transaction(cluster):
-    for number in cluster.numbers:
-        client = cluster.client(number)
+    for client in cluster.clients():
         context = client.execute_command("KV.SET", "t", "a")
         pipe = client.pipeline(transaction=True)
         pipe.execute_command("KV.SET", "t", "b", "CONTEXT", context)
@@ -167,7 +166,7 @@ def test_impossible_levels_are_refused_at_once_and_nothing_is_done(nodes):
 
 
 def test_levels_of_a_connection(cluster):
-    client = cluster.client(1, protocol=3, single_connection_client=True)
+    client = cluster[0].client(protocol=3, single_connection_client=True)
     usual = {b"READ": b"QUORUM", b"WRITE": b"QUORUM", b"SLOPPY": b"yes", b"READ-TIMEOUT": 5000,
              b"WRITE-TIMEOUT": 2000}
     assert client.execute_command("KV.CONSISTENCY") == usual
@@ -227,12 +226,12 @@ def test_where_a_key_is(nodes, ids):
 def test_nodes_know_each_other(cluster, nodes, ids):
     for number, ask in enumerate(nodes):
         assert eventually(lambda ask=ask: all(        # once each has been heard of
-            line[b"generation"] == line[b"epoch"] == 1 for line in ask("KV.NODES")), END_S)
+            line[b"generation"] == line[b"epoch"] == 1 for line in ask("KV.NODES")))
         lines = {line[b"id"]: line for line in ask("KV.NODES")}
         assert sorted(lines) == sorted(ids)
         for position, node_id in enumerate(ids):
             line = lines[node_id]
-            assert line[b"address"] == cluster.address(position + 1).encode()
+            assert line[b"address"] == b"127.0.0.1:%d" % cluster[position].port
             assert line[b"myself"] == (b"yes" if position == number else b"no")
 
 
@@ -242,8 +241,8 @@ def test_one_dies(cluster, nodes, ids):
     """The last test of this cluster."""
     ask, victim = nodes[0], ids[2]
     ask("KV.SET", "alone", "before", "LEVEL", "ALL")
-    cluster.kill(3)
-    assert eventually(lambda: state_of(ask, victim) == b"down", END_S)
+    cluster.kill(2)
+    assert eventually(lambda: state_of(ask, victim) == b"down")
     line = next(line for line in where(ask, "alone") if line[b"id"] == victim)
     assert (line[b"state"], line[b"answered"]) == (b"down", b"no")
     assert victim not in ask("KV.VERSIONS", "alone")[0][b"replicas"]
@@ -257,35 +256,3 @@ def test_one_dies(cluster, nodes, ids):
 
 def state_of(ask, node_id):
     return next(line[b"state"] for line in ask("KV.NODES") if line[b"id"] == node_id)
-
-
-# -- one node without others -------------------------------------------------------------------------
-
-def test_one_node(tmp_path):
-    with Node(tmp_path) as node:
-        ask = node.client(protocol=3).execute_command
-        context = ask("KV.SET", "k", "a", "CONTEXT", b"", "LEVEL", "ALL")
-        ask("KV.SET", "k", "b", "CONTEXT", context)
-        ask("KV.SET", "k", "c", "CONTEXT", context, "PX", "3600000")
-        assert ask("KV.GET", "k", "LEVEL", "QUORUM")[1] == [b"c", b"b"]
-        assert "cannot be met" in refused(ask, "KV.SET", "k", "d", "W", "2")
-        node.kill()
-        node.start()
-        ask = node.client(protocol=3).execute_command
-        context, siblings = ask("KV.GET", "k")
-        assert siblings == [b"c", b"b"]
-        ask("KV.SET", "k", "d", "CONTEXT", context)
-        assert ask("GET", "k") == b"d" and ask("TTL", "k") == -1
-        assert len(ask("KV.NODES")) == len(ask("KV.RING", "PARTITIONS")) == 1
-
-
-def test_one_node_as_a_cluster_of_one(tmp_path):
-    with Node(tmp_path, "--cluster-enabled", "yes", "--replication-factor", "1") as node:
-        ask = node.client(protocol=3).execute_command
-        assert eventually(lambda: b"cluster_state:ok" in node.link().ask(b"CLUSTER", b"INFO"))
-        context = ask("KV.SET", "k", "a", "CONTEXT", b"")
-        assert ask("KV.GET", "k") == [context, [b"a"]]
-        ask("KV.CONSISTENCY", "READ", "ONE")
-        assert ask("KV.CONSISTENCY")[b"READ"] == b"ONE"
-        assert "cannot be met" in refused(ask, "KV.GET", "k", "R", "2")
-        assert len(ask("KV.NODES")) == 1

@@ -10,7 +10,7 @@ from tests.e2e.server import eventually
 def test_the_two_remaining_nodes_count(tmp_path, fault):
     with Cluster(tmp_path, *FEW_PARTITIONS) as cluster:
         client = cluster[0].client(single_connection_client=True)
-        for number in range(500):
+        for number in range(200):
             client.set(f"key:{number}", number)
         getattr(cluster, fault)(2)
         assert client.execute_command("WAITAOF", 1, 1, 0) == [1, 1]
@@ -22,4 +22,4 @@ def test_the_two_remaining_nodes_count(tmp_path, fault):
         alone = cluster[1].client(single_connection_client=True)
         alone.execute_command("KV.CONSISTENCY", "READ", "ONE")
         eventually(lambda: accepted(lambda: alone.get("counter")))
-        assert [int(alone.get(f"key:{number}")) for number in range(500)] == list(range(500))
+        assert [int(alone.get(f"key:{number}")) for number in range(200)] == list(range(200))

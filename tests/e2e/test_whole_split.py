@@ -6,7 +6,7 @@ from contextlib import contextmanager
 import pytest
 
 from resp_kv.cli.running.doctor import doctor
-from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted, reached_by, seen_by
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted, seen_by
 from tests.e2e.network import Network, why_not
 from tests.e2e.server import eventually
 
@@ -15,17 +15,10 @@ DIRECTIVE = "sloppy-whole-databases"
 COMMANDS = b"INCR id", b"BLPOP jobs 1", b"APPEND log x", b"SET k minority", b"GET k"
 
 
-class Standalone(Cluster):
-    def is_settled(self, client, state):
-        """Standalone nodes refuse CLUSTER INFO."""
-        return accepted(lambda: client.info("cluster")["cluster_state"] == state
-                        and reached_by(client) >= {node.port for node in self.running()})
-
-
 @contextmanager
 def standalone(folder, nodes):
-    with Network(nodes) as network, Standalone(folder, "--cluster-standalone", "yes", *FEW_PARTITIONS,
-                                               nodes=nodes, network=network) as cluster:
+    with Network(nodes) as network, Cluster(folder, "--cluster-standalone", "yes", *FEW_PARTITIONS,
+                                            nodes=nodes, network=network) as cluster:
         yield cluster
 
 

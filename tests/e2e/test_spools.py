@@ -9,7 +9,6 @@ import redis
 from resp_kv.shell.sockets.closing import SOCKETS_MAX
 from tests.e2e.certificates import needs_openssl
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
-from tests.e2e.conftest import long_cases
 from tests.e2e.server import eventually
 from tests.e2e.test_tls import client_of
 from tests.e2e.two_servers import encoded
@@ -71,14 +70,14 @@ def test_one_node(make_node):
     check_clients_that_stop_halfway(node, 12)
 
 
-@pytest.mark.parametrize("database, count", [(0, 1000), *long_cases((0, 5000), (1, 5000))])
-def test_three_nodes(tmp_path, database, count):
+@pytest.mark.parametrize("database", [0, pytest.param(1, marks=pytest.mark.long)], ids=["spread", "whole"])
+def test_three_nodes(tmp_path, database):
     with Cluster(tmp_path, *FEW_PARTITIONS, "--maxmemory", "160mb") as cluster:
         node = cluster.nodes[1]
         node.database = database
-        check_long_pipeline(node.client(), count)
+        check_long_pipeline(node.client(), 5000)
         check_clients_that_stop_halfway(node, 10)
-        pairs = {f"item:{number}": b"%100d" % number for number in range(10 * count)}
+        pairs = {f"item:{number}": b"%100d" % number for number in range(50_000)}
         assert node.client().mset(pairs) and node.client().mget(pairs) == list(pairs.values())
 
 

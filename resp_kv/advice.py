@@ -8,6 +8,8 @@ a new cluster.
 CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot"
 STANDALONE = "start a new cluster with cluster-standalone yes (resp-kv local --standalone)"
 WITHOUT_MULTI = "Commands that need not be atomic work without MULTI: pipeline(transaction=False) in redis-py"
+LARGE_TRANSACTION = ("commands that need not be atomic work without MULTI, as with redis-py's "
+                     "pipeline(transaction=False), and the others in a whole database, such as database 1")
 
 
 def cross_slot_remedies(whole_database: int | None, address: str = "HOST:PORT") -> str:

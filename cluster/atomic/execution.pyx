@@ -39,6 +39,7 @@ from cluster.atomic.bulk_reader import reader_class_for
 from cluster.atomic.command_time cimport command_time_ms
 from cluster.atomic.large import LargeCollections, MustLock
 from cluster.atomic.logged_view cimport logged_view
+from cluster.atomic.mark_waits import RESERVED
 from cluster.atomic.view cimport unlogged_view
 from cluster.bus.deadline import is_brief_work
 from cluster.bus.deadline cimport Waits
@@ -412,7 +413,20 @@ cdef class Execution(Proposer):
                 self.forget_read()
                 self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
             return False
+        if self.coordinator.replica.pinned and self.failure is None and self.meets_pin():
+            self.wait_for_mark()
+            return False
         return True
+
+    def meets_pin(self):
+        """Return whether the last run has written a key that a transaction has pinned, and note that."""
+        cdef dict pinned = self.coordinator.replica.pinned
+        for key in self.view.overlay.written:
+            if key in pinned and self.locks.mark_waits.is_delayed_by(pinned[key], self):
+                reached("a write waits for a pin")
+                self.view.overlay.held_key, self.view.overlay.held_lane = key, RESERVED
+                return True
+        return False
 
     def wait_for_mark(self):
         """A transaction holds a key of the last run. Its next step needs the locks of this task."""

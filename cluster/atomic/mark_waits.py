@@ -1,4 +1,4 @@
-"""The commands that wait for keys which a transaction across slots holds (marking.pyx).
+"""The commands that wait for keys which a transaction across slots holds (marking.pyx), or has pinned.
 
 They have no locks meanwhile. The step that releases keys wakes their waiters in the order in which these
 first began to wait. A mark can also go in ways that this node does not notice, such as a plain SET or a
@@ -22,7 +22,8 @@ from cluster.timing import timers
 LOOK_MS = 50
 WAITERS_MAX = 10_000
 PASSES_MAX = 2
-RESERVED = 0                           # in place of a lane
+RESERVED = 0                           # in place of a lane, where a key is reserved or pinned
+PLAIN_WAIT_MS = 850                    # for a pin; with the next look and its commit, under a second
 
 
 @dataclass(slots=True, order=True)
@@ -31,6 +32,7 @@ class Waiter:
     arrival: int
     execution: Any
     key: bytes
+    since_ms: int
     passes: int = 0                    # how often it has gone on to wait for another key
 
 
@@ -71,13 +73,26 @@ class MarkWaits:
 
     def waiter_of(self, execution: Any, key: bytes) -> Waiter:
         waiter = self.waiters.setdefault(
-            execution, Waiter(execution.task.holder_age_hlc(), next(self.arrivals), execution, key))
+            execution, Waiter(execution.task.holder_age_hlc(), next(self.arrivals), execution, key,
+                              self.env.monotonic_ms))
         if waiter.key != key:
             waiter.key = key
             waiter.passes += 1
             if waiter.passes == PASSES_MAX:
                 self.starving.append(execution)
         return waiter
+
+    def is_delayed_by(self, pin: Any, execution: Any) -> bool:
+        """Return whether an Execution has to wait before it writes a pinned key."""
+        task = execution.task
+        if pin.header is None or task.passes_pins():       # the former only routes plain writes
+            return False
+        if not task.is_plain_write():
+            return True
+        timeout_ms = task.levels.write_timeout_ms
+        waiter = self.waiters.get(execution)
+        return bool(pin.delays_plain_writes and not execution.coordinator.defaults.is_short(timeout_ms) and (
+            waiter is None or self.env.monotonic_ms < waiter.since_ms + min(PLAIN_WAIT_MS, timeout_ms // 2)))
 
     def is_reserved(self, key: bytes, asker: Any) -> bool:
         """Return whether an Execution has to leave a stored key to an earlier one."""

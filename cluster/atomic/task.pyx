@@ -58,6 +58,14 @@ cdef class Task(Sink):
         """Return whether it releases the keys of a transaction, which this node's limits must not prevent."""
         return False
 
+    def passes_pins(self):
+        """Return whether it is a step of a transaction, which has its own rules for pinned keys."""
+        return False
+
+    def is_plain_write(self):
+        """Return whether it writes blindly, and so waits only briefly for a pinned key."""
+        return False
+
     def may_pass_marks(self, key):
         """Return whether it is shown the old value of a stored key that a transaction across slots holds."""
         return False

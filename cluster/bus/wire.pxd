@@ -57,6 +57,7 @@ cpdef enum:                # flags
     DEFINITE = 2           # of such a reply, or of an outcome: nothing was done
     LOCAL_LOG = 4          # the log of one data centre is meant
     AWAITED = 16           # of one blind version: its client still waits, so it can be stamped again
+    PASSES_PINS = 4        # of such a version: it cannot go on in the commit log, so no pin turns it down
     DELEGATED = 16         # of a forwarded write and its outcome: the coordinator may stamp it again
     WAS_MISSED = 1         # of an outcome: a command that has not seen the write has overtaken it
 

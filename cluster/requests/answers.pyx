@@ -14,8 +14,8 @@ from functools import partial
 from cluster.bus.headers cimport WriteHeader, clear_header, take_header
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, DRIFTED, EXECUTE, HINT, HINTED, INSISTS, INTENT,
-    LAST_ROUND, MISSED, NOTHING, QUIET, READ, REFUSED, REPLY, SAME, STALE, SUPERSEDED, SWEEP, TOMBSTONE,
-    VERSION, WRITE, Header, make_frame, row_in, versions_in, zero,
+    LAST_ROUND, MISSED, NOTHING, PASSES_PINS, QUIET, READ, REFUSED, REPLY, SAME, STALE, SUPERSEDED, SWEEP,
+    TOMBSTONE, VERSION, WRITE, Header, make_frame, row_in, versions_in, zero,
 )
 from cluster.errors import StoreError
 from cluster.leases.bypasses cimport BYPASSED
@@ -103,7 +103,8 @@ cdef class Answers:
             self.leases.bypasses.note_write(frame.key, row.hlc, row.actor, frame.header.level, member)
         try:
             if frame.header.flags & AWAITED:
-                answer = self.replica.apply_awaited(frame.key, <uint32_t>frame.key_bytes, &row)
+                answer = self.replica.apply_awaited(frame.key, <uint32_t>frame.key_bytes, &row,
+                                                    frame.header.flags & PASSES_PINS)
             else:
                 answer = self.replica.apply(frame.key, <uint32_t>frame.key_bytes, &row, False)
         except (StoreError, DamagedState) as error:

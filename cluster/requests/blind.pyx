@@ -232,7 +232,7 @@ cdef class BlindWrites(Course):
         row_in(frame, &row)
         row.annotation = 0
         try:
-            if self.writes.replica.apply_awaited(frame.key, <uint32_t>frame.key_bytes, &row) != TAKEN:
+            if self.writes.replica.apply_awaited(frame.key, <uint32_t>frame.key_bytes, &row, False) != TAKEN:
                 return False
         except (StoreError, DamagedState):
             return False                   # coordinating meets the same, and tells of it

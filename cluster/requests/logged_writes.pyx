@@ -2,6 +2,7 @@
 
     missed      a logged command has overtaken the write without seeing it. Only the leader can stamp it past
                 a key that is written all the time
+    pinned      a transaction across slots needs its key unchanged for a moment. It counts as missed
     in doubt    its coordinator is lost, and the key has something newer (takeover.pyx). Only the log can tell
                 whether a command has built on the write before that (atomic/seen_writes.pyx)
     superseded  some replicas have stored the write, and too many have something newer. It is in doubt, too:

@@ -21,8 +21,8 @@ from cluster.bus.headers cimport WriteHeader, clear_header, take_header
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, SUCCESS
 from cluster.bus.waits cimport FOR_DISK_READ, FOR_LOCK, begin_wait, end_wait
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, HINTED, MISSED, OUTCOME, SOLE, STRICT, SUPERSEDED,
-    TOMBSTONE, WRITE, Frame, Header, bundle_body, complaint_in, make_frame,
+    ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, HINTED, MISSED, OUTCOME, PASSES_PINS, SOLE, STRICT,
+    SUPERSEDED, TOMBSTONE, WRITE, Frame, Header, bundle_body, complaint_in, make_frame,
 )
 from cluster.centre_relay.fanout cimport ask_replicas
 from cluster.errors import StoreError
@@ -54,7 +54,7 @@ from cluster.versions.state import DamagedState
 from cluster.versions.writers import NODE_BITS
 
 cdef uint64_t node_bits = NODE_BITS
-cdef int QUORUM = levels.QUORUM
+cdef int QUORUM = levels.QUORUM, LOCAL_QUORUM = levels.LOCAL_QUORUM
 cdef enum:
     SLOT_BYTES = 2         # of a stored key, at its beginning
     SILENCE_LOOK_MS = 50
@@ -332,7 +332,8 @@ cdef class Writes(Course):
         else:
             return self.replica.apply_all(request.changes)
         return self.replica.apply_awaited(PyBytes_AS_STRING(request.key),
-                                          <uint32_t>PyBytes_GET_SIZE(request.key), &row)
+                                          <uint32_t>PyBytes_GET_SIZE(request.key), &row,
+                                          passes_pins(self, request))
 
     cdef bytes frame_of(self, Write request, uint8_t flags, uint32_t silent=0, uint32_t unheard=0):
         """`silent` and `unheard` go with INSISTS (bus/headers.pxd)."""
@@ -353,7 +354,7 @@ cdef class Writes(Course):
         else:
             body = bundle_body(request.changes)
             return make_frame(BUNDLE, <Header*>&header, request.key, SLOT_BYTES, body, len(body))
-        header.flags |= AWAITED
+        header.flags |= AWAITED | PASSES_PINS * passes_pins(self, request)
         header.unheard = unheard
         return make_frame(WRITE, <Header*>&header, request.key, len(request.key), body, len(body))
 
@@ -512,6 +513,18 @@ cdef int make_final(Write request) except -1:
 
 cdef inline bint is_sloppy(Roster roster, Write request) except -1:
     return roster.is_sloppy(request.plan, database_in(request), request.level, request.flags)
+
+
+cdef inline bint passes_pins(Writes writes, Write request) noexcept:
+    """Return whether a write has no way into the commit log, or no time to wait there for a pin."""
+    return (request.changes is not None or request.avoids_log or request.owner == DELEGATED_STAMP
+            or not may_restamp(request) or not is_of_one_majority(request)
+            or writes.requests.defaults.is_short(request.timeout_ms))
+
+
+cdef inline bint is_of_one_majority(Write request) noexcept:
+    return request.level == QUORUM or request.level == request.plan.count // 2 + 1 or (
+        request.level == LOCAL_QUORUM and request.plan.near == request.plan.everywhere)
 
 
 cdef inline bint is_forwarded_here(Write request) noexcept:

@@ -11,7 +11,7 @@ cpdef enum:                # what `apply` answers
     TAKEN = 0              # stored, or there already
     OLDER = 1              # something newer is there: `newest_hlc` says how new
     COLD = 2               # nothing done: a block has to be loaded first
-    UNSEEN = 3             # nothing done: a logged command has written the key without having seen it
+    UNSEEN = 3             # nothing done: a logged command has written the key unseen, or it is pinned
     STAGED = 4             # nothing done: one that this node has staged may do so
 
 cdef enum:
@@ -47,9 +47,11 @@ cdef class Replica(ChangedKeys):
     cdef readonly set old_arrivals         # partitions for which such a write was stored (repair/round.py)
     cdef bint is_old                       # the version that is being applied is such a write
     cdef Py_ssize_t staged_entries         # of all these logs
+    cdef readonly dict pinned              # stored key -> its Pin (resp_kv/routing/across/pins.py)
     cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row, bint is_awaited) except -1
     cdef int note_arrival(self, const Row* row) except -1
-    cdef int apply_awaited(self, const char* key, uint32_t key_bytes, const Row* row) except -1
+    cdef int apply_awaited(self, const char* key, uint32_t key_bytes, const Row* row,
+                           bint passes_pins) except -1
     cdef int read(self, const char* key, uint32_t key_bytes, Row* out) except -1
     cpdef int apply_all(self, list changes) except -1
     cdef int apply_changes(self, const Change* changes, Py_ssize_t count) except -1

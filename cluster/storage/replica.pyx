@@ -18,6 +18,7 @@ itself: docs/decisions/0008-merge-on-write.md says why.
 
 A blind write that is merged under a logged command's version is lost, although that command has not seen it.
 So while its client waits it is declined instead (`apply_awaited`), and its coordinator stamps it again.
+The same answer sends it through the log while a transaction has pinned its key.
 
 **What was purged stays away.** Once all replicas of a partition are proved to have everything below its
 *line* (watermarks.py), tombstones below it may be thrown away. A version below the line whose key is not
@@ -90,7 +91,7 @@ cdef class Replica(ChangedKeys):
     """`clock_entries_max` bounds the clock of a state (directive vector-clock-max-entries)."""
 
     def __init__(self, Store store, Clock clock, clock_entries_max=CLOCK_ENTRIES_MAX):
-        self.store, self.clock = store, clock
+        self.store, self.clock, self.pinned = store, clock, {}
         self.clock_entries_max, self.overruled, self.old_arrivals = clock_entries_max, {}, set()
         for database in range(DATABASES):
             self.may_have_items[database] = can_have_items(database)
@@ -196,9 +197,13 @@ cdef class Replica(ChangedKeys):
         self.is_old = row.hlc < self.settled_hlc and not self.absorbing and newest_in(row) < self.settled_hlc
         return 0
 
-    cdef int apply_awaited(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
+    cdef int apply_awaited(self, const char* key, uint32_t key_bytes, const Row* row,
+                           bint passes_pins) except -1:
         """`apply` for a blind write whose client still waits."""
+        cdef int answer
         self.beside = False
+        if self.pinned and not passes_pins and (answer := meet_pin(self, key, key_bytes, row)) != TAKEN:
+            return answer
         return self.apply(key, key_bytes, row, True)
 
     cdef bint is_late(self, const char* key, uint32_t key_bytes, const Row* there, const Row* row,
@@ -695,6 +700,23 @@ cdef bint is_beside(State merged, State incoming):
                 merged.seen.pairs[i].hlc, merged.seen.pairs[i].actor):
             return True
     return False
+
+
+cdef int meet_pin(Replica replica, const char* key, uint32_t key_bytes, const Row* row) except -1:
+    """Return UNSEEN if a blind write would change a pinned key, COLD if that is not known yet, else TAKEN."""
+    cdef Row there
+    pin = replica.pinned.get(key[:key_bytes])
+    if pin is None or not pin.delays_plain_writes or not replica.clock.believes(row.hlc) or row.hlc <= max(
+            replica.last_swept_hlc, replica.lines[slot_of(key) >> replica.slot_shift]):
+        return TAKEN
+    cdef int answer = replica.store.read_from(key, key_bytes, row.hlc, &there)
+    if answer == PENDING:
+        return COLD
+    if answer == FOUND and not below(Dot(there.hlc, there.actor), Dot(row.hlc, row.actor)):
+        return TAKEN
+    reached("a pin turns a plain write down")
+    replica.newest_hlc, replica.newest_actor = row.hlc, pin.own_actor
+    return UNSEEN
 
 
 cdef bint handed_over(const Row* row) noexcept:

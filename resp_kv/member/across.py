@@ -13,6 +13,7 @@ from cluster.placement.keys import SLOTS
 from cluster.storage.part_search import PartSearch
 from cluster.timing import timers
 from resp_kv.member.protocol import PeerProtocol, Service
+from resp_kv.routing.across import detours
 from resp_kv.routing.across.parts import State
 from resp_kv.routing.across.resolver import ATTEMPT_REQUEST, Resolver
 from resp_kv.routing.across.scheduler import Scheduler
@@ -35,7 +36,8 @@ class OpenTransactions(PeerProtocol):
         local.cluster_node.shipping.on_ingested = self.note_table
 
     def services(self) -> Mapping[bytes, Service]:
-        return {ATTEMPT_REQUEST: self.resolver.answer}
+        return {ATTEMPT_REQUEST: self.resolver.answer,
+                detours.DETOUR_REQUEST: partial(detours.serve, self.scheduler.pins)}
 
     def on_joined(self) -> None:
         if self.local.membership.founding.has_data:
@@ -47,6 +49,8 @@ class OpenTransactions(PeerProtocol):
             self.search()
         if self.resolver.open_parts or self.resolver.seen:
             self.resolver.tick()
+        if self.scheduler.pins.by_part:
+            self.resolver.check_pins()
 
     # -- for dumps (shell/dumps/together.py) --------------------------------------------------
 

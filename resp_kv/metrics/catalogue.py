@@ -142,6 +142,7 @@ GROUPS = {
         gauge("cross_slot_open_parts", "Held parts and recent decisions in this node's partitions."),
         gauge("cross_slot_unsearched_partitions", "Partitions whose open parts are not counted yet."),
         gauge("cross_slot_waiting_commands", "Commands that wait at this node for a held key."),
+        gauge("cross_slot_pinned_keys", "Keys whose writes wait at this node for a transaction's check."),
     ),
     "Cluster repair and transfers": (
         gauge("repair_age_seconds", "Writes older than this are known to be on all their replicas."),

@@ -5,7 +5,8 @@ lasts, and one that was deleted before its WATCH loses its dot when that tombsto
 missing key is a `Missing`, which also says since when nothing can have happened to the key unseen.
 
 Once a second the client's node *renews* these watches: it looks at their keys again, and either ends a watch
-or advances its time. Nothing from that time on may have been purged when EXEC runs:
+or advances its time. That goes on while a transaction across slots waits for its turn. Nothing from that time
+on may have been purged when EXEC runs:
 
     a node that is alone   compacts nothing from `held_hlc` on
     a cluster              purges only below a line that repair moves, at least seconds behind the clock. The
@@ -78,6 +79,7 @@ class Watches:
         self.clients: dict[Any, None] = {}
         self.held_hlc: int | None = None           # no Missing is older; None while no renewal is due
         self.due: deque[tuple[Any, dict[Place, Missing]]] = deque()
+        self.asked: set[tuple[Any, Place]] = set()         # a client, and the first key of a renewal
 
     def add(self, client: Any, seen: dict[Place, Any]) -> None:
         """A client watches these keys too. The first look at a key is the one that counts."""
@@ -92,7 +94,7 @@ class Watches:
         """Return below which timestamp a compaction may purge, given what it might without the watches."""
         return below_hlc if self.held_hlc is None else min(below_hlc, self.held_hlc)
 
-    # -- renewals, one after the other --------------------------------------------------------
+    # -- renewals, one in each turn -----------------------------------------------------------
 
     def begin_renewals(self) -> None:
         for client in self.clients:
@@ -115,8 +117,10 @@ class Watches:
     def renew_next(self) -> None:
         while self.due:
             client, watched = self.due.popleft()
-            if client.closed or not client.watched:
+            if client.closed or not client.watched or (client, next(iter(watched))) in self.asked:
                 continue
+            self.asked.add((client, next(iter(watched))))
+            self.node.host.call_later(1, self.renew_next)      # one that waits for a held key delays no other
             then = partial(self.renewed, client, watched)
             if self.node.traffic.replicated:
                 self.node.others.renew_watch(client, watched, then)
@@ -127,10 +131,10 @@ class Watches:
 
     def renewed(self, client: Any, watched: dict[Place, Missing], found: dict[Place, Any]) -> None:
         """`found` lacks the keys that could not be read. The client may have begun another watch by now."""
+        self.asked.remove((client, next(iter(watched))))
         for place, seen in found.items():
             if client.watched.get(place) is watched[place]:
                 client.watched[place] = renewal_of(watched[place], seen)
-        self.node.host.call_later(1, self.renew_next)
 
     def end_renewals(self) -> None:
         oldest = {client: min(seen.since_hlc for seen in watched.values())

@@ -89,8 +89,12 @@ cdef object start_across(router, client, Job job, list named, int db):
     check_size(job, named)
     if client.transaction.writes:
         note_writes(pipeline, job.stored, job.levels.write)
-    pending = (pipeline.reserve_exclusive(silent(client)) if db != client.db
-               else pipeline.reserve(job.stored, silent(client)))
+    if db != client.db:
+        pending = pipeline.reserve_exclusive(silent(client))
+    elif client.transaction.writes and not job.watched:
+        pending = pipeline.reserve_ordered(tuple(dict.fromkeys(job.stored)), silent(client))
+    else:
+        pending = pipeline.reserve(job.stored, silent(client))
     if pending is None:
         return WAIT
     end(client)

@@ -5,6 +5,7 @@ from typing import Any
 
 from resp_kv.commands.table import row_of
 from resp_kv.node.watches import CHANGED, Missing, Place
+from resp_kv.routing.across.transaction import Transaction
 from resp_kv.routing.execute.job import Job
 from resp_kv.routing.execute.watching import seen_in
 
@@ -19,7 +20,8 @@ class WatchRenewal(Job):
                  then: Callable[[dict[Place, Any]], None]) -> None:
         args = [b"WATCH", *[key for _, key in watched]]
         row = row_of(args)
-        super().__init__(row, args, next(iter(watched))[0], 2, None, router.job_of(client, row, args).levels)
+        like = client.job if isinstance(client, Transaction) else router.job_of(client, row, args)
+        super().__init__(row, args, next(iter(watched))[0], 2, None, like.levels)
         self.router, self.watched, self.then = router, watched, then
 
     def start(self) -> None:

@@ -8,6 +8,8 @@
     attempt     the protocol at the client's node; `reading` is that of transactions which only read
     rounds      one step, sent to the leaders of many partitions
     step_job    the job of a step at a leader; `steps` says what it does there, and `commands` runs them
+    pins        the keys that a leader keeps unchanged for an attempt whose check has failed before
+    detours     how the other replicas keep plain writes of those keys from going round the leader
     parts       the record that an attempt has in each partition, which is also the form of its messages
     messages    what its PUBLISH commands send
     resolver    ending the attempts whose node has gone

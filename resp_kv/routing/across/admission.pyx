@@ -9,8 +9,9 @@ from resp_kv.routing.admission cimport touches_others
 from resp_kv.routing.execute.command_keys cimport are_together, is_crossing
 from resp_kv.routing.execute.job cimport Job
 
+from cluster.quorum.failure import NOTHING_DONE
 from cluster.quorum.levels import LOCAL_QUORUM, QUORUM, text_of
-from resp_kv.advice import CROSS_SLOT
+from resp_kv.advice import CROSS_SLOT, LARGE_TRANSACTION
 from resp_kv.config.budgets import Cap
 from resp_kv.errors import CommandError
 
@@ -64,7 +65,8 @@ def check_size(Job job, list named):
     keys_max, bytes_max = [cap.under(job.home.node.config.sizing.limit_bytes) for cap in (KEYS, BYTES)]
     if size > bytes_max or len(set(job.stored)) > keys_max:
         raise CommandError(f"EXECABORT Transaction discarded because one across slots has at most {keys_max} "
-                           f"keys and {bytes_max >> 20} MB of commands; nothing was done")
+                           f"keys and {bytes_max >> 20} MB of commands; {LARGE_TRANSACTION}"
+                           f"{NOTHING_DONE}")
 
 
 def levels_of_steps(Job job):

@@ -8,10 +8,11 @@
 A plain SET may replace a mark at any time. But if all marks are still there after the last HOLD has been
 answered, they were all there at that instant, which is the attempt's place in the order of all commands.
 A key that is held alone after all others needs no check, since that run is such an instant.
-At first, keys that are only read get no mark. The check compares their versions instead.
+Keys that are only read get no mark. The check compares their versions instead. After a failed check, an
+attempt pins all its keys (pins.py), so that the next check succeeds.
 
 All commands run at the time of the latest HOLD. If a watched or compared key has expired by then, the attempt
-is aborted.
+is aborted. One with pins runs at a time when all its marks are in place, and reads such compared keys again.
 
 Only this node can ask the home to commit. So until it has, it may abort without asking anybody. Afterwards
 only the home's answer counts.
@@ -25,8 +26,8 @@ from typing import Any
 from cluster.quorum.failure import Failure
 from cluster.quorum.levels import QUORUM, SERIAL
 from resp_kv.routing.across.messages import Copies
-from resp_kv.routing.across.parts import Header, Part, State, Step, Verdict, new_part
-from resp_kv.routing.across.rounds import Round, scope_of
+from resp_kv.routing.across.parts import Header, Part, State, Step, Verdict
+from resp_kv.routing.across.rounds import Round
 from resp_kv.routing.across.transaction import Group, Steps, Transaction, as_doubt
 
 log = logging.getLogger(__name__)
@@ -57,15 +58,13 @@ NEXT_PHASES = {
 
 
 class Attempt(Group):
-    """The partition of `awaited_key`, which others are likely to hold, is held `first`, unless that is
-    None. Those in which keys were overwritten are held `last`."""
+    """One partition is held `first`, unless that is None. Without pins, it is that of the awaited key."""
 
     def __init__(self, router: Any, transactions: list[Transaction], header: Header, levels: Any,
                  awaited_key: bytes | None) -> None:
-        super().__init__(router, transactions, header, levels)
+        super().__init__(router, transactions, header, levels, awaited_key)
         self.phase = Phase.HOLDING
-        self.last = self.choose_last()
-        self.first = self.choose_first(awaited_key)
+        self.first = self.choose_first(None if self.pins else awaited_key)
         self.home = self.parts[self.choose_home()]
         self.others = [part for part in self.parts.values() if part is not self.home]
         self.held: list[int] = []          # the partitions that have a held part
@@ -76,13 +75,6 @@ class Attempt(Group):
         if not any(transaction.marks_reads for transaction in transactions):
             self.joined.compare_reads()
         header.home = self.home.partition
-
-    def choose_last(self) -> list[int]:
-        """They have to fit into one job."""
-        if not (overwritten := self.transactions[0].overwritten):
-            return []
-        scopes = [scope_of(self.roster, self.parts[partition], self.levels) for partition in overwritten]
-        return [partition for partition, scope in zip(overwritten, scopes, strict=True) if scope == scopes[0]]
 
     def choose_first(self, awaited_key: bytes | None) -> int | None:
         """A partition without a majority comes first, too, so that no key is held in vain."""
@@ -108,7 +100,9 @@ class Attempt(Group):
         self.phase = phase
 
     def run(self) -> Steps:
-        if (yield from self.hold_all()) and (yield from self.check()):
+        if not ((yield from self.compare_watched()) and (yield from self.prepare_pins())):
+            self.enter(Phase.ABORTED)
+        elif (yield from self.hold_all()) and (yield from self.check()):
             yield from self.decide()
 
     # -- before the decision ------------------------------------------------------------------
@@ -123,9 +117,11 @@ class Attempt(Group):
             return False
         if self.last and not (yield from self.hold([self.parts[partition] for partition in self.last])):
             return False
+        if self.pins:
+            self.choose_time()
         failure = self.refusal_of_replies()
         expired = self.joined.expired_meanwhile()
-        if failure is None and not expired:
+        if failure is None and not expired and (yield from self.read_expired_again()):
             return True
         for transaction in self.using(expired):
             transaction.readings += 1
@@ -134,8 +130,16 @@ class Attempt(Group):
             self.refuse(self.transactions, failure)
         return False
 
+    def choose_time(self) -> None:
+        """A client could miss an expired key, and then read another before its mark shows. So the time is
+        one at which all marks do, unless the last HOLD is the attempt's place and nothing expires since."""
+        now_ms = max(self.joined.time_ms, self.router.coordinator.clock.now_ms)
+        if not self.unchecked or self.joined.expired_reads(now_ms):
+            self.unchecked = ()
+            self.joined.time_ms = now_ms
+
     def hold(self, parts: list[Part]) -> Generator[Round, None, bool]:
-        is_first = not self.held and len(parts) == 1
+        is_first = not (self.held or self.pins) and len(parts) == 1
         yield (holds := self.new_round(Step.HOLD_FIRST if is_first else Step.HOLD, parts))
         if not (holds.failures or holds.objections):
             self.held += holds.answers
@@ -149,7 +153,7 @@ class Attempt(Group):
                          if partition not in holds.spared and not is_lack_of_room(failure)]
         yield from self.abort()
         self.heed(holds)
-        if not holds.failures and (self.first is not None or self.last):
+        if self.first is not None or self.last or self.awaited_key is not None:
             yield from self.wait_for_older(holds)
         return False
 
@@ -169,18 +173,13 @@ class Attempt(Group):
         else:
             super().refuse(transactions, failure)
 
-    def wait_for_older(self, holds: Round) -> Steps:
-        """The next attempt may begin with the same partition as this one, and would only yield again."""
-        older = [new_part(answer.partition, answer.shares) for answer in holds.objections
-                 if answer.verdict == Verdict.YIELDS]
-        if self.transactions[0].then is not None:
-            yield self.new_round(Step.READ, older[:1])
-
     def check(self) -> Generator[Round, None, bool]:
-        """Return whether all partitions beside the home still have their marks."""
+        """Return whether the partitions still have their marks. The home checks its own as it decides, but
+        its pins would have to last for another round then."""
         self.enter(Phase.CHECKING)
+        parts = self.parts.values() if self.pins else self.others
         yield (checks := self.new_round(
-            Step.CHECK, [part for part in self.others if part.partition not in self.unchecked]))
+            Step.CHECK, [part for part in parts if part.partition not in self.unchecked]))
         if not (checks.failures or checks.objections):
             return True
         self.held = [partition for partition in self.held if partition not in checks.failures]
@@ -190,17 +189,10 @@ class Attempt(Group):
         self.heed(checks)
         return False
 
-    def note_overwritten(self, partitions: list[int]) -> None:
-        for transaction in self.using(partitions):
-            transaction.failed_checks += 1
-        for partition in partitions:
-            for transaction in self.using([partition]):
-                transaction.is_alone |= bool(transaction.overwritten)
-                transaction.overwritten = tuple(dict.fromkeys((partition, *transaction.overwritten)))
-
     def abort(self) -> Steps:
         """Nobody waits for a partition that has just failed."""
         self.enter(Phase.ABORTED)
+        self.unpin([one for one in self.parts if one not in self.held and one not in self.unheard])
         self.new_round(Step.ABORT, [self.parts[partition] for partition in self.unheard]).start(lambda: None)
         yield self.new_round(Step.ABORT, [self.parts[partition] for partition in self.held])
 
@@ -211,7 +203,7 @@ class Attempt(Group):
         if len(self.held) != len(self.parts):
             self.router.coordinator.env.halt("an attempt is decided before all its partitions are held")
         self.joined.use_time()
-        needs_check = self.home.partition not in self.unchecked
+        needs_check = not self.pins and self.home.partition not in self.unchecked
         yield (decision := self.new_round(Step.DECIDE if needs_check else Step.COMMIT, [self.home]))
         answer = decision.answers.get(self.home.partition)
         if answer is not None and answer.state == State.COMMITTED:

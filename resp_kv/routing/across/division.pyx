@@ -46,7 +46,8 @@ cdef class Divided:
     cdef readonly list named
     cdef list pieces
     cdef list forms                        # for each command: None, (row, its pieces), or its ready reply
-    cdef list watches                      # (stored key, database, words)
+    cdef Job job
+    cdef list unused                       # (stored key, database) of commands that are refused
     cdef readonly dict keys                # all stored keys
     cdef readonly Py_ssize_t size          # of its commands
     cdef readonly bint has_effects
@@ -60,10 +61,8 @@ cdef class Divided:
         cdef list args, own
         cdef Py_ssize_t at
         keyspaces = job.home.node.keyspaces
-        self.named = named
-        self.pieces, self.forms, self.keys = [], [], dict.fromkeys(job.stored)
-        self.watches = [(stored_key(keyspaces[index].database, key), index, b" ".join(dot_words(seen)))
-                        for (index, key), seen in job.watched.items()]
+        self.job, self.named = job, named
+        self.pieces, self.forms, self.unused, self.keys = [], [], [], dict.fromkeys(job.stored)
         for at, (row, args) in enumerate(job.queued):
             db, own = database_after(row, args, db, keyspaces), named[at]
             if row.route == SCATTER and len(own) > 1:
@@ -71,10 +70,6 @@ cdef class Divided:
             else:
                 self.add(out, row, args, own[0] if own else b"", db)
                 self.forms.append(None)
-        if (self.has_effects or job.watched) and "m" in job.home.node.observers.events.chosen:
-            self.has_effects = True
-            for piece in self.pieces:      # the event of a miss is an effect, which waits for the commit
-                (<Piece>piece).has_effects = True
 
     cdef object scatter(self, ReplyBuffer out, client, Command row, list args, list own, int db):
         """Add the pieces of a command that divides by key, and return its form."""
@@ -82,7 +77,7 @@ cdef class Divided:
         try:
             check_before_scattering(client, row.name, args)
         except (CommandError, StoreError) as error:
-            self.watches.insert(0, (own[0], db, b""))      # the transaction needs a partition, even so
+            self.unused.append((own[0], db))       # the transaction needs a partition, even so
             return encoded_reply(CommandError(error.text), False)
         for at in range(len(own)):
             words = [args[0], *args[1 + step * at:1 + step * (at + 1)], *args[1 + step * len(own):]]
@@ -110,7 +105,7 @@ cdef class Joined:
     cdef list transactions
     cdef dict shares                       # by stored key
     cdef readonly dict parts
-    cdef readonly uint64_t time_ms         # the latest at which a partition has looked at its keys
+    cdef public uint64_t time_ms           # at least the latest at which a partition has looked at its keys
     cdef readonly Py_ssize_t reply_bytes
     cdef readonly Py_ssize_t weight        # of the parts that are held
     cdef dict positions                    # stored key -> how much of its replies has been handed out
@@ -123,8 +118,11 @@ cdef class Joined:
         cdef Share share
         self.transactions, self.shares, self.parts = transactions, {}, {}
         for transaction in transactions:
-            for key, db, words in transaction.watches:
-                self.share_of(roster, key, db).watch = words
+            for key, db in transaction.unused:
+                self.share_of(roster, key, db)
+            for (db, name), seen in transaction.job.watched.items():       # as they were last renewed
+                key = stored_key(transaction.job.home.node.keyspaces[db].database, name)
+                self.share_of(roster, key, db).watch = b" ".join(dot_words(seen))
             for piece in transaction.pieces:
                 share = self.share_of(roster, piece.key, piece.db)
                 share.has_effects |= piece.has_effects
@@ -165,6 +163,46 @@ cdef class Joined:
                 if share.key and not share.has_effects:
                     part.compares_reads = True
 
+    def pin_all(self):
+        for part in self.parts.values():
+            (<Part>part).pins = True
+
+    def watched_keys(self):
+        """Return the requests that compare the watched keys, and run no command."""
+        cdef list requests = [], shares
+        cdef Part part
+        cdef Share share, watched
+        for part in self.parts.values():
+            shares = []
+            for share in part.shares:
+                if share.watch:
+                    watched = new_share(share.key, share.db)
+                    watched.watch = share.watch
+                    shares.append(watched)
+            if shares:
+                requests.append(new_part(part.partition, shares))
+        return requests
+
+    def expired_reads(self, uint64_t time_ms):
+        """Return the requests for the compared keys whose replies do not hold at this time."""
+        cdef list requests = [], shares
+        cdef Part part
+        cdef Share share
+        for part in self.parts.values():
+            shares = [share for share in part.shares
+                      if share.commands and not share.has_effects and 0 < share.deadline_ms <= time_ms]
+            if shares:
+                requests.append(new_part(part.partition, shares))
+                (<Part>requests[-1]).time_ms = time_ms
+        return requests
+
+    def take_reads(self, list requests, dict answers):
+        """Keep the replies that `expired_reads` have got."""
+        cdef Part request
+        for request in requests:
+            for share, answer in zip(request.shares, (<Part>answers[request.partition]).shares, strict=True):
+                share.replies = answer.replies
+
     def use_time(self):
         for part in self.parts.values():
             (<Part>part).time_ms = self.time_ms
@@ -187,6 +225,7 @@ cdef class Joined:
             part.changes_ms = answer.changes_ms
             for at, share in enumerate(part.shares):
                 share.version = (<Share>answer.shares[at]).version
+                share.deadline_ms = (<Share>answer.shares[at]).deadline_ms
                 share.replies = (<Share>answer.shares[at]).replies
                 self.reply_bytes += len(share.replies)
 

@@ -13,6 +13,7 @@ cpdef enum State:          # of a part. The numbers are stored
 
 cpdef enum Step:           # see steps.pyx
     HOLD, HOLD_FIRST, CHECK, DECIDE, COMMIT, ABORT, CLOSE, INSPECT, READ, VALIDATE, WATCH
+    PIN, UNPIN, REREAD     # from cluster version 5 on
 
 
 cpdef enum Verdict:        # on a step in one partition
@@ -36,6 +37,7 @@ cpdef enum Fields:         # that an encoded part has
     REPLIES = 32
     TIMES = 64
     LIMITS = 128
+    PINNING = 256          # it has no bytes of its own, and stands for `pins`
 
 
 cdef class Header:
@@ -54,7 +56,7 @@ cdef class Share:
     cdef public bytes commands             # in RESP
     cdef public bytes watch                # what WATCH has seen, in the words of execute/watching.py
     cdef VersionName version               # before the mark
-    cdef uint64_t deadline_ms              # the same
+    cdef uint64_t deadline_ms              # the same; of a compared key, when expiry changes its replies
     cdef public bytes replies              # in RESP, one for each command; b"" if they have not run
 
 
@@ -64,6 +66,7 @@ cdef class Part:
     cdef public Py_ssize_t weight          # see bounds.pyx; 0 until a leader has looked at its keys
     cdef public bint only_removes          # no command of its attempt adds data, so a full disk may hold it
     cdef public bint compares_reads        # keys that it only reads get no mark, and must keep their versions
+    cdef public bint pins                  # of a request: its keys are pinned as they are looked at
     cdef public tuple limits               # under which its trial has run
     cdef public Header header
     cdef public list shares

@@ -20,6 +20,9 @@ class Step(IntEnum):
     READ = auto()
     VALIDATE = auto()
     WATCH = auto()
+    PIN = auto()
+    UNPIN = auto()
+    REREAD = auto()
 
 class Verdict(IntEnum):
     DONE = auto()
@@ -57,6 +60,7 @@ class Part:
     weight: int
     only_removes: bool
     compares_reads: bool
+    pins: bool
     header: Header
     shares: list[Share]
     partitions: list[int]

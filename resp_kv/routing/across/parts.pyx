@@ -196,6 +196,7 @@ cdef Part take_part(Input* source, bint with_shares):
     cdef int fields = take_small(source)
     part.partition = take_small(source)
     part.compares_reads = take_small(source) != 0
+    part.pins = fields & PINNING != 0
     if fields & HEADER:
         part.header = take_header(source)
     if fields & TIMES:

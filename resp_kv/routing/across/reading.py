@@ -1,7 +1,8 @@
-"""Transactions that only read, and WATCH. They hold no key.
+"""Transactions that only read, and WATCH. They store nothing.
 
 All partitions are read, and then asked whether their keys still have the same versions. If so, the keys had
 those together at the instant between the two rounds. No key may have expired before the last was read.
+If that fails, the next try pins its keys (pins.py), and reads those again that have expired.
 """
 
 from typing import Any
@@ -16,25 +17,44 @@ from resp_kv.routing.across.transaction import Group, Steps, Then, as_refusal
 class Reading(Group):
     def run(self) -> Steps:
         self.joined.use_home(next(iter(self.parts)))
-        yield (read := self.new_round(Step.READ, list(self.parts.values())))
-        if read.failures or read.objections:
-            self.heed(read)
+        if "m" in self.router.node.observers.events.chosen and not (yield from self.compare_watched()):
+            return                         # a transaction that does not run has no events of misses
+        if not (yield from self.prepare_pins()):
             return
-        self.joined.take_looks(read.answers)
+        rest = [part for partition, part in self.parts.items() if partition not in self.last]
+        last = [self.parts[partition] for partition in self.last]
+        jobs = 0
+        for parts in (rest, last):
+            yield (read := self.new_round(Step.READ, parts))
+            if read.failures or read.objections:
+                self.unpin(self.parts)
+                self.heed(read)
+                if self.awaited_key is not None:
+                    yield from self.wait_for_older(read)
+                return
+            self.joined.take_looks(read.answers)
+            jobs = read.jobs
         if (failure := self.refusal_of_replies()) is not None:
+            self.unpin(self.parts)
             self.refuse(self.transactions, failure)
+        elif not (yield from self.read_expired_again()):
+            self.unpin(self.parts)
         else:
-            yield from self.validate()
+            is_instant = jobs == 1 and not self.joined.expired_reads(self.joined.time_ms)
+            yield from self.validate(self.last if is_instant else [])
 
-    def validate(self) -> Steps:
+    def validate(self, unchecked: list[int]) -> Steps:
+        """The `unchecked` partitions were read together after all others, which is such an instant."""
         yield (check := self.new_round(Step.VALIDATE, list(self.parts.values())))
-        changed = [answer.partition for answer in check.objections]
+        changed = [answer.partition for answer in check.objections if answer.partition not in unchecked]
         outdated = set(self.using([*check.failures, *changed, *self.joined.expired_meanwhile()]))
         for transaction, reply in zip(self.transactions, self.joined.replies(), strict=True):
             if transaction in outdated:
                 transaction.readings += 1
             else:
                 transaction.answer(reply, None)
+        if self.transactions[0].may_pin:
+            self.note_overwritten(changed)
 
 
 def watch(router: Any, job: Any, stored: list[bytes], then: Then) -> Steps:

@@ -8,6 +8,8 @@ waited for. When either lasts longer than usual:
     3. ABORT at the home, which answers with the outcome that it has
     4. COMMIT or ABORT everywhere, and CLOSE a committed home once all have answered
 
+A pin that lasts that long ends unless the attempt's node says that this still runs.
+
 No time-out decides anything but when to ask the home. Several nodes may do all this at once. Each asks
 once for an attempt, however many of its parts it has.
 
@@ -20,9 +22,10 @@ from typing import Any
 
 from cluster.atomic.task import Levels
 from cluster.bus.wire import STRICT, BadFrame
-from cluster.placement.keys import DATABASE_AT, stored_key
+from cluster.placement.keys import DATABASE_AT
 from cluster.quorum.levels import QUORUM
 from cluster.timing import timers
+from resp_kv.routing.across.detours import ANY_KEY
 from resp_kv.routing.across.parts import (
     Header,
     Part,
@@ -33,6 +36,7 @@ from resp_kv.routing.across.parts import (
     lane_of,
     new_part,
 )
+from resp_kv.routing.across.pins import Pin
 from resp_kv.routing.across.rounds import Driver, Round
 from resp_kv.routing.across.scheduler import Scheduler
 from resp_kv.routing.across.transaction import Steps
@@ -41,7 +45,6 @@ from resp_kv.routing.execute.forwarding import ReplySink
 ATTEMPT_REQUEST = b"&"
 QUESTION = Struct("<cQQ")
 YES, NO = b":1\r\n", b":0\r\n"
-ANY_KEY = stored_key(0, b"")           # every `X` frame has one
 PATIENCE = {State.HELD.value: timers.HELD_KEY, State.COMMITTED.value: timers.OPEN_DECISION}
 INSPECTIONS_MAX = 64                   # that one tick begins
 
@@ -117,6 +120,22 @@ class Resolver:
             return
         db = [keyspace.database for keyspace in self.router.node.keyspaces].index(key[DATABASE_AT])
         Driver(self.inspect(lane, new_part(self.roster.plan_for(key).partition, [Share(key, db)]))).go_on()
+
+    def check_pins(self) -> None:
+        now_ms = self.env.monotonic_ms
+        before_ms = now_ms - self.env.timers.anywhere(timers.HELD_KEY)
+        overdue: dict[tuple[int, int], list[Pin]] = {}
+        for pin in self.scheduler.pins.by_part.values():
+            if pin.confirmed_ms <= before_ms:
+                pin.confirmed_ms = now_ms
+                overdue.setdefault((pin.header.lane, pin.header.number), []).append(pin)
+        for pins in overdue.values():
+            Driver(self.drop_if_ended(pins)).go_on()
+
+    def drop_if_ended(self, pins: list[Pin]) -> Steps:
+        yield (question := Question(self.router, self.scheduler, pins[0].header))
+        for pin in () if question.is_running else pins:
+            self.scheduler.pins.drop(pin)
 
     # -- ending them --------------------------------------------------------------------------
 

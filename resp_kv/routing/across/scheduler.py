@@ -2,18 +2,20 @@
 
 Those that arrive in one turn are joined, so that they share their rounds. One that needs a key of a running
 attempt waits here, and is joined with the others that have waited. So a key that all clients use is held once
-for all of them.
+for all of them. Those with a common key run in the order of their arrival, on which a connection relies.
 """
 
 from dataclasses import dataclass, field
 from typing import Any
 
 from cluster.bus.deadline import new_deadline
+from cluster.placement.cluster_version import PINS
 from cluster.quorum.failure import refusal
 from resp_kv.routing.across.admission import levels_of_steps
 from resp_kv.routing.across.attempt import Attempt, Phase
 from resp_kv.routing.across.division import Divided
 from resp_kv.routing.across.parts import LANE_BITS, Header
+from resp_kv.routing.across.pins import Pins
 from resp_kv.routing.across.reading import Reading
 from resp_kv.routing.across.rounds import BROKEN, Driver, end_queueing
 from resp_kv.routing.across.transaction import Group, Steps, Then, Transaction
@@ -23,6 +25,7 @@ JOINED_BYTES_MAX = 512 << 10
 CONTENDED_KEYS_MAX = 1000
 CONTENDED_USES = 100               # attempts that begin with such a key, before one tries without
 NO_TURN = refusal("TIMEOUT other clients have held or overwritten keys of this transaction all the time")
+ABANDONED = refusal("TIMEOUT the client has closed its side of the connection, so it is not tried again")
 
 
 @dataclass(slots=True, eq=False)
@@ -53,7 +56,8 @@ class Scheduler:
         self.used: set[bytes] = set()                      # the keys of running attempts
         self.contended: dict[bytes, int] = {}              # stored key -> its remaining uses
         self.free_lanes: list[tuple[int, int]] = []        # with the number of their last attempt
-        self.running: dict[int, Attempt] = {}              # by lane
+        self.running: dict[int, Group] = {}                # by lane
+        self.pins = Pins(router)                           # of the partitions that this node leads
         self.is_due = False
         self.pauses: dict[bytes, int] = {}                 # who wants no new attempts -> until when
         self.unsearched: set[int] = set()                  # partitions whose open parts may be unknown
@@ -65,7 +69,9 @@ class Scheduler:
         is_alone = bool(job.watched or job.home.tracked or divided.may_fail_in_part)
         age_hlc = self.clock.stamp() if self.clock.agreed else self.clock.last
         self.counts["transactions"] += 1
-        self.waiting.append(Transaction(job, divided, then, deadline, age_hlc, is_alone))
+        self.waiting.append(Transaction(job, divided, then, deadline, age_hlc, self.counts["transactions"],
+                                        is_alone, self.router.node.cluster_version >= PINS))
+        self.router.node.watches.add(self.waiting[-1], job.watched)
         self.depart_soon()
 
     def stats(self) -> dict[str, int]:
@@ -73,7 +79,8 @@ class Scheduler:
         numbers = {**self.counts, "queued_transactions": len(self.waiting),
                    "open_parts": len(self.router.coordinator.replica.open_parts),
                    "unsearched_partitions": len(self.unsearched),
-                   "waiting_commands": self.router.locks.mark_waits.waiting}
+                   "waiting_commands": self.router.locks.mark_waits.waiting,
+                   "pinned_keys": sum(len(pin.keys) for pin in self.pins.by_part.values())}
         return {f"cross_slot_{name}": number for name, number in numbers.items()}
 
     def is_running(self, lane: int, number: int) -> bool:
@@ -100,12 +107,15 @@ class Scheduler:
         """Start all that can run. None passes an older one that waits for the same key."""
         self.router.node.traffic.departing.remove(self)
         self.is_due = False
-        waiting, self.waiting = sorted(self.waiting, key=age_of), []
+        waiting, self.waiting = sorted(self.waiting, key=arrival_of), []
         end_queueing(self.roster, waiting)
         awaited: set[bytes] = set()
         parties: list[Party] = []
         open_parties: dict[object, Party] = {}
         for transaction in waiting:
+            if transaction.was_tried and self.has_gone(transaction.job.home):
+                transaction.answer(None, ABANDONED)
+                continue
             if not transaction.deadline.may_begin(self.roster, None):
                 if self.waits_at_a_distance(transaction, awaited):
                     awaited.update(transaction.divided.keys)
@@ -121,7 +131,7 @@ class Scheduler:
             party = open_parties.get(kind)
             if party is None or not party.has_room(transaction):
                 party = Party()
-            if transaction.holds_keys and not self.take_keys(transaction, party, awaited):
+            if transaction.takes_keys and not self.take_keys(transaction, party, awaited):
                 self.waiting.append(transaction)
                 continue
             if not party.transactions:
@@ -131,11 +141,15 @@ class Scheduler:
         for party in parties:
             Driver(self.run(party)).go_on()
 
+    def has_gone(self, client: Any) -> bool:
+        """A retry could replace what the application has written since it gave up."""
+        return bool(client.closed or client.is_long_gone(self.env.monotonic_ms))
+
     def waits_at_a_distance(self, transaction: Transaction, awaited: set[bytes]) -> bool:
         """One distant attempt can outlast the deadlines of those behind it, if it stands in a moving queue
         at a leader. It has a deadline itself, and only its end shows whether they have more time."""
         keys = transaction.divided.keys
-        return bool(self.roster.farthest_ms and transaction.holds_keys
+        return bool(self.roster.farthest_ms and transaction.takes_keys
                     and not self.roster.defaults.is_short(transaction.job.levels.write_timeout_ms)
                     and not (self.used.isdisjoint(keys) and awaited.isdisjoint(keys)))
 
@@ -166,18 +180,19 @@ class Scheduler:
         first = party.transactions[0]
         header = Header()
         header.resp = first.job.resp
-        if not first.holds_keys:
-            return Reading(self.router, party.transactions, header, levels_of_steps(first.job))
-        header.lane, last_number = self.free_lanes.pop() if self.free_lanes else (self.new_lane(), 0)
+        if not first.takes_keys:
+            return Reading(self.router, party.transactions, header, levels_of_steps(first.job), None)
+        has_lane = first.holds_keys and self.free_lanes
+        header.lane, last_number = self.free_lanes.pop() if has_lane else (self.new_lane(), 0)
         header.number = last_number + 1
         header.age_hlc = first.age_hlc
         header.began_ms = self.clock.now_ms
         header.origin = self.roster.me
-        attempt = Attempt(self.router, party.transactions, header, levels_of_steps(first.job),
-                          self.awaited_key(party))
-        self.running[header.lane] = attempt
-        self.counts["attempts"] += 1
-        return attempt
+        group = (Attempt if first.holds_keys else Reading)(
+            self.router, party.transactions, header, levels_of_steps(first.job), self.awaited_key(party))
+        self.running[header.lane] = group
+        self.counts["attempts"] += first.holds_keys
+        return group
 
     def new_lane(self) -> int:
         return int(self.env.random.randrange(1, 1 << LANE_BITS))
@@ -194,17 +209,21 @@ class Scheduler:
 
     def end(self, party: Party, group: Group) -> None:
         """A lane goes on only after an attempt that has left no held part, and can get none later."""
-        if isinstance(group, Attempt):
-            del self.running[group.header.lane]
+        unanswered = [transaction for transaction in party.transactions if transaction.then is not None]
+        if self.running.pop(group.header.lane, None) is not None:
             self.used.difference_update(party.keys)
+        if isinstance(group, Attempt):
             self.counts["aborted_attempts"] += group.phase is Phase.ABORTED
             if group.phase is Phase.FINISHED:
                 self.free_lanes.append((group.header.lane, group.header.number))
                 self.note_progress(party)
+        elif group.pins and not unanswered:
+            self.note_progress(party)
         if len(self.contended) > CONTENDED_KEYS_MAX:
             self.contended.clear()
         self.contended.update(dict.fromkeys(group.contended, CONTENDED_USES))
-        unanswered = [transaction for transaction in party.transactions if transaction.then is not None]
+        for transaction in unanswered:
+            transaction.was_tried = True
         self.waiting += unanswered
         if unanswered and self.roster.farthest_ms:         # each turn takes many round trips
             self.note_progress(party)
@@ -213,7 +232,7 @@ class Scheduler:
     def note_progress(self, party: Party) -> None:
         """Those that have waited for its keys are in a queue that moves, and so are those behind them."""
         moving = set(party.keys) if self.waiting else set()
-        for transaction in sorted(self.waiting, key=age_of):
+        for transaction in sorted(self.waiting, key=arrival_of):
             if not moving.isdisjoint(transaction.divided.keys):
                 moving.update(transaction.divided.keys)
                 self.renew(transaction)
@@ -222,12 +241,13 @@ class Scheduler:
         transaction.deadline.renew_in_queue(self.roster, transaction.job.levels.write_timeout_ms)
 
 
-def age_of(transaction: Transaction) -> int:
-    return transaction.age_hlc
+def arrival_of(transaction: Transaction) -> int:
+    return transaction.arrival
 
 
 def kind_of(transaction: Transaction) -> object:
     """Return what is equal for the transactions that may be joined."""
     if transaction.is_alone:
         return transaction
-    return transaction.holds_keys, transaction.marks_reads, transaction.job.resp, transaction.overwritten
+    return (transaction.holds_keys, transaction.pins_keys, transaction.marks_reads, transaction.job.resp,
+            transaction.overwritten)

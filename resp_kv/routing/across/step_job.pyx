@@ -16,9 +16,9 @@ from cluster.versions.fields cimport Input, take_number
 from libc.stdint cimport uint8_t
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.routing.across.parts cimport (
-    ABORT, CHECK, COMMANDS, COMMIT, DECIDE, DONE, HEADER, HOLD, HOLD_FIRST, INSPECT, NAMES, READ,
-    REPEATED, REPLIES, TIMES, VALIDATE, VERSIONS, WATCH, WATCHES, Part, Share, part_key, take_header,
-    take_part, write_header, write_number, write_part)
+    ABORT, CHECK, COMMANDS, COMMIT, DECIDE, DONE, HEADER, HOLD, HOLD_FIRST, INSPECT, NAMES, PIN, PINNING,
+    READ, REPEATED, REPLIES, REREAD, TIMES, UNPIN, VALIDATE, VERSIONS, WATCH, WATCHES, Part, Share, part_key,
+    take_header, take_part, write_header, write_number, write_part)
 from resp_kv.routing.across.steps cimport run_step
 from resp_kv.routing.execute.context cimport CommandContext
 from resp_kv.routing.execute.forwarding cimport RoutedJob
@@ -28,6 +28,7 @@ from cluster.errors import NeedsDisk, StoreError
 from cluster.quorum.failure import refusal
 from cluster.versions.fields import Malformed
 from resp_kv.commands import load
+from resp_kv.messages.events import misses_among
 from resp_kv.resp.encoding import elements_of
 from resp_kv.resp.values import Encoded
 from resp_kv.routing.across.messages import bundled
@@ -45,10 +46,10 @@ cdef StepJob make_step_job(Roster roster, Step step, Header header, list request
     job.begin(None, [], 0, header.resp, None, levels)
     job.step, job.header, job.requests, job.queued = step, header, requests, []
     job.is_transaction = True
-    job.needs_log = step not in (READ, VALIDATE, WATCH)
+    job.needs_log = step not in (READ, VALIDATE, WATCH, PIN, UNPIN, REREAD)
     job.of_many = len(requests) > 1
     job.stored = [share.key for part in requests for share in part.shares if share.key]
-    if step not in (CHECK, READ, VALIDATE, WATCH):
+    if job.needs_log and step != CHECK:
         job.stored += [part_key(part.partition << roster.slot_shift, header.lane) for part in requests]
     return job
 
@@ -66,7 +67,13 @@ cdef class StepJob(Job):
         return [(None if self.group is None else self.group.client, [(EXEC, [b"exec"])])]
 
     def holder_age_hlc(self):
-        return self.header.age_hlc if self.step in (HOLD, HOLD_FIRST) else 0
+        return self.header.age_hlc if self.step in (HOLD, HOLD_FIRST) or self.pins_keys() else 0
+
+    def pins_keys(self):
+        return self.step in (HOLD, READ, PIN) and (<Part>self.requests[0]).pins
+
+    def passes_pins(self):
+        return True
 
     def ends_transaction(self):
         return self.step in (DECIDE, COMMIT, ABORT)
@@ -79,17 +86,34 @@ cdef class StepJob(Job):
         context.reply, context.may_wait = ReplyBuffer.__new__(ReplyBuffer), False
         context.reply.resp3 = self.resp == 3
         (<View>view).coordinator.prefetch_all(self.stored)
+        router = (<RoutedJob?>(<View>view).execution.task).router
+        pins = router.across.pins
         try:
-            answers = run_step(context, self.step, self.header, self.requests)
+            answers = run_step(context, router.locks.mark_waits, self.step, self.header, self.requests)
         except NeedsDisk:
+            if self.step != PIN and (<View>view).overlay.held_key is None:
+                self.pin(pins, view, self.requests)        # or plain writes would come in while it reads
             need_all(view, self.stored)
             raise
+        if (<View>view).reads.lacks():     # it has run on guesses, and runs again
+            return None
+        if self.step in (HOLD, HOLD_FIRST):
+            self.messages = [one for one in self.messages if not misses_among([one])]      # they come later
+        if self.pins_keys():
+            self.pin(pins, view, [request for request, answer in zip(self.requests, answers)
+                                  if answer.verdict == DONE])
+        elif pins.by_part and (releases or self.step in (CHECK, VALIDATE, UNPIN)):
+            releases |= pins.remove(self.header, self.requests)
         if releases:
-            locks = context.real.cluster.cluster_node.locks
-            locks.mark_waits.release(self.stored, locks)
+            router.locks.mark_waits.release(self.stored, router.locks)
         if self.messages:
             self.messages = bundled(context.real, self.header, self.messages, self.report)
         return Encoded(encoded_answers(self.step, answers))
+
+    def pin(self, pins, View view, list requests):
+        """Where no leader can be elected, no write could wait in the log."""
+        for request in requests if view.leader is not None and self.pins_keys() else ():
+            pins.add(self.header, request, self.step != PIN)
 
     cpdef bytes encoded(self, scripts=None, bint with_texts=False):
         cdef ReplyBuffer out = ReplyBuffer.__new__(ReplyBuffer)
@@ -128,7 +152,7 @@ def decoded_step(router, command):
             check_request(roster, router.node.keyspaces, requests[-1], step in (INSPECT, WATCH))
     except (Malformed, OverflowError) as error:
         raise BadFrame(f"{DAMAGED}: {error}") from None
-    if step > WATCH or header.home >= len(roster.plans) or (
+    if step > REREAD or not requests or header.home >= len(roster.plans) or (
             step <= INSPECT and not header.lane) or (step < INSPECT and not header.number):
         raise BadFrame(DAMAGED)
     cdef StepJob job = make_step_job(roster, <Step>step, header, requests, levels)
@@ -152,7 +176,11 @@ cdef int check_request(Roster roster, list keyspaces, Part part, bint has_only_k
 
 cdef int fields_of_request(Step step, Part request) noexcept:
     if step in (HOLD, HOLD_FIRST, READ):
-        return NAMES | COMMANDS | WATCHES
+        return NAMES | COMMANDS | WATCHES | PINNING * request.pins
+    if step == PIN:
+        return NAMES | PINNING * request.pins
+    if step == REREAD:
+        return NAMES | COMMANDS | TIMES
     return NAMES | TIMES | (VERSIONS if step == VALIDATE or (step == CHECK and request.compares_reads) else 0)
 
 

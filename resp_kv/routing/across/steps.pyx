@@ -1,7 +1,7 @@
 """What each step of an attempt does in a partition. It is one run of a job, and so one entry of the log.
 
     HOLD        compare the watched keys, run the commands on trial, mark the keys, and store the part. It
-                waits for the marks of younger attempts, and yields to older ones
+                waits for the marks and pins of younger attempts, and yields to older ones
     HOLD_FIRST  the same for an attempt that holds nothing yet, and so may wait for any other
     CHECK       say whether all marks are still there, and compared keys still have their versions
     DECIDE      at the home: COMMIT if so, else ABORT
@@ -12,6 +12,9 @@
     READ        run commands that have no effect, and name the versions of their keys
     VALIDATE    say whether the keys still have those versions
     WATCH       say what WATCH notes of the keys
+    PIN         wait until the keys are neither held nor pinned, for an attempt that has nothing yet
+    UNPIN       only end the attempt's pins, as its check and its end do (step_job.pyx)
+    REREAD      run the commands of compared keys again, at the time of their attempt
 
 Any step may come late, or twice. These invariants are checked, and a broken one halts the node:
 
@@ -37,9 +40,9 @@ from resp_kv.routing.across.bounds cimport (
 from resp_kv.routing.across.commands cimport keyspace_of, run_commands
 from resp_kv.routing.across.parts cimport (
     ABORT, ABORTED, CHANGED, CHECK, CLOSE, COMMANDS, COMMIT, COMMITTED, DECIDE, DONE, HEADER, HELD, HOLD,
-    HOLD_FIRST, INSPECT, LIMITS, MUST_WAIT, NAMES, NEEDS_KEYS, NO_PART, OVERWRITTEN, READ, REPEATED, REPLIES,
-    SUPERSEDED, TIMES, UNKNOWN, VALIDATE, VERSIONS, YIELDS, Part, Share, Verdict, encoded_part, new_part,
-    new_share, part_key, take_part)
+    HOLD_FIRST, INSPECT, LIMITS, MUST_WAIT, NAMES, NEEDS_KEYS, NO_PART, OVERWRITTEN, PIN, READ, REPEATED,
+    REPLIES, REREAD, SUPERSEDED, TIMES, UNKNOWN, UNPIN, VALIDATE, VERSIONS, WATCH, YIELDS, Part, Share,
+    Verdict, encoded_part, new_part, new_share, part_key, take_part)
 
 from cluster.atomic.mark_waits import RESERVED
 from cluster.branches import reached
@@ -49,12 +52,13 @@ from resp_kv.routing.across.commands import DAMAGED
 from resp_kv.routing.execute.watching import CLOCK_ERROR_MS, dot_of, holds, watch
 
 
-cdef list run_step(CommandContext context, Step step, Header header, list requests):
+cdef list run_step(CommandContext context, mark_waits, Step step, Header header, list requests):
     """Return a Part that answers each of the requests. Raises NeedsDisk and StoreError."""
     cdef Run run = Run.__new__(Run)
     run.context, run.view, run.step, run.header = context, context.view, step, header
     run.may_wait = len(requests) == 1
-    run.mark_waits = context.real.cluster.cluster_node.locks.mark_waits
+    run.mark_waits = mark_waits
+    run.pinned = run.view.coordinator.replica.pinned
     run.view.overlay.passes_marks = True
     cdef list answers = [run.answer(request) for request in requests]
     if step == HOLD or step == HOLD_FIRST:
@@ -72,6 +76,7 @@ cdef class Run:
     cdef Step step
     cdef Header header
     cdef object mark_waits
+    cdef dict pinned                       # see pins.py
     cdef bint may_wait                     # it holds up no other partition
     cdef dict unchanged                    # the keys that it has released as they were: see `note_aliases`
     cdef Py_ssize_t weight                 # of the keys that it has looked at
@@ -89,6 +94,12 @@ cdef class Run:
             return self.close(request)
         if self.step == INSPECT:
             return self.inspect(request)
+        if self.step == PIN:
+            return self.take_turn(request)
+        if self.step == UNPIN:
+            return verdict_on(request, DONE)
+        if self.step == REREAD:
+            return self.read_again(request)
         return self.read(request) if self.step == READ else self.watch_keys(request)
 
     cdef int halt(self, str invariant) except -1:
@@ -161,15 +172,18 @@ cdef class Run:
             look_at(self.view, share.key, &sight)
             if sight.lane:
                 return self.meet_mark(request, share, sight.lane)
+            if self.pinned and (holder := self.pinning_rival(request, share)) is not None:
+                return self.meet_holder(request, share, RESERVED, holder)
             if share.watch and not holds(self.context, (share.db, share.key[PREFIX_BYTES:]), watch_of(share)):
                 return verdict_on(request, CHANGED, share)
             self.add_weight(answer, weight_of_name(share.key) + sight.value_bytes)
             seen.version, seen.deadline_ms = sight.version, sight.deadline_ms
-            if self.is_compared(request, share) and sight.has_expired_field:
-                sight.changes_ms = answer.time_ms + 1
-            if (self.is_compared(request, share) or share.watch) and sight.changes_ms and (
-                    not 0 < answer.changes_ms < sight.changes_ms):
-                answer.changes_ms = sight.changes_ms
+            if share.watch:
+                note_expiry(answer, sight.changes_ms)
+            if self.is_compared(request, share):
+                seen.deadline_ms = answer.time_ms + 1 if sight.has_expired_field else sight.changes_ms
+                if not request.pins:       # otherwise the key is read again
+                    note_expiry(answer, seen.deadline_ms)
         return answer
 
     cdef int add_weight(self, Part answer, Py_ssize_t weight) except -1:
@@ -185,13 +199,27 @@ cdef class Run:
         return 0
 
     cdef Part meet_mark(self, Part request, Share share, uint64_t lane):
-        """An attempt that holds keys waits only for younger ones, so there is no deadlock (wait-die)."""
-        cdef Part holder
-        if self.step == HOLD:
-            holder = self.load(request.partition, lane, False)
-            if holder.state == HELD and (holder.header.age_hlc, holder.header.origin) < (
-                    self.header.age_hlc, self.header.origin):
-                return verdict_on(request, YIELDS, share)
+        cdef Part held = self.load(request.partition, lane, False) if self.has_other_keys(request) else None
+        return self.meet_holder(request, share, lane, held.header if is_held(held) else None)
+
+    cdef bint has_other_keys(self, Part request) noexcept:
+        """Return whether the attempt may hold or have pinned keys elsewhere."""
+        return self.step == HOLD or (self.step == READ and request.pins)
+
+    cdef Header pinning_rival(self, Part request, Share share):
+        """Return the other attempt whose pin stands in the way of the step, or None."""
+        pin = self.pinned.get(share.key)
+        if pin is None or pin.header is None or self.step == WATCH or (
+                self.is_compared(request, share) and not request.pins):
+            return None
+        cdef Header holder = pin.header
+        return None if (holder.lane, holder.number) == (self.header.lane, self.header.number) else holder
+
+    cdef Part meet_holder(self, Part request, Share share, uint64_t lane, Header holder):
+        """An attempt that has keys waits only for younger ones, so there is no deadlock (wait-die)."""
+        if self.has_other_keys(request) and holder is not None and (holder.age_hlc, holder.origin) < (
+                self.header.age_hlc, self.header.origin):
+            return verdict_on(request, YIELDS, share)
         if self.may_wait:
             self.view.meet_mark(share.key, lane)
         return verdict_on(request, MUST_WAIT)
@@ -208,11 +236,11 @@ cdef class Run:
             self.add_weight(answer, weight_of_trial(self.view, share) if share.has_effects else 0)
         return 0
 
-    cdef bytes run_on_trial(self, Share share):
-        """Nobody is told of what the commands do, and nothing is counted."""
+    cdef bytes run_on_trial(self, Share share, bint is_observed=False):
+        """Nothing is counted, and as a rule nobody is told of what the commands do."""
         cdef int observed = self.context.traffic.observed
         cdef uint64_t hits = self.view.source.shared.hits, misses = self.view.source.shared.misses
-        self.context.traffic.observed = 0
+        self.context.traffic.observed = observed * is_observed
         try:
             return run_commands(self.context, share, False)
         finally:
@@ -220,10 +248,31 @@ cdef class Run:
             self.view.source.shared.hits, self.view.source.shared.misses = hits, misses
 
     cdef Part read(self, Part request):
-        cdef Part answer = self.look(request)
+        cdef Part answer = self.take_turn(request) if request.pins else self.look(request)
         if answer.verdict == DONE:
             self.add_replies(request, answer)
         return answer
+
+    cdef Part read_again(self, Part request):
+        """The check that follows shows whether the keys have had the same versions all the time."""
+        cdef Part answer = verdict_on(request, DONE)
+        cdef Share share, seen
+        cdef tuple present = self.put_clock_back(request.time_ms)
+        try:
+            for share in request.shares:
+                seen = new_share(share.key, share.db)
+                seen.replies = run_commands(self.context, share, False)
+                answer.shares.append(seen)
+        finally:
+            self.view.clock.now_ms, self.context.real.now_ms = present
+        return answer
+
+    cdef tuple put_clock_back(self, uint64_t time_ms):
+        """Let commands run at the time of their attempt. Return what the clock and the node have shown."""
+        cdef tuple present = (self.view.clock.now_ms, self.context.real.now_ms)
+        self.view.clock.now_ms = min(self.view.clock.now_ms, time_ms)
+        self.context.real.now_ms = self.view.clock.now_ms
+        return present
 
     cdef Part watch_keys(self, Part request):
         cdef Part answer = self.look(request)
@@ -245,11 +294,16 @@ cdef class Run:
             return verdict_on(request, REPEATED)
         if before.state == HELD or self.is_too_old():
             return verdict_on(request, UNKNOWN)
-        cdef Part answer = self.look(request)
-        if answer.verdict == DONE and self.mark_waits.starving:
-            answer = self.heed_reservations(request) or answer
+        cdef Part answer = self.take_turn(request)
         if answer.verdict == DONE:
             self.add_replies(request, answer)
+        return answer
+
+    cdef Part take_turn(self, Part request):
+        """`look` for a step that takes its keys."""
+        cdef Part answer = self.look(request)
+        if answer.verdict == DONE and self.mark_waits.starving:
+            return self.heed_reservations(request) or answer
         return answer
 
     cdef Part heed_reservations(self, Part request):
@@ -258,7 +312,7 @@ cdef class Run:
         for share in request.shares:
             if self.mark_waits.is_reserved(share.key, self.view.execution):
                 reached("an attempt leaves a key to a starving command")
-                if self.step == HOLD_FIRST:
+                if not self.has_other_keys(request):
                     self.view.meet_mark(share.key, RESERVED)
                 return verdict_on(request, YIELDS, share)
         return None
@@ -288,6 +342,8 @@ cdef class Run:
             held.commands = share.commands if share.has_effects else b""
             if share.key:
                 look_at(self.view, share.key, &sight)      # so the entry logs a plain write that it has seen
+                if not sight.is_live and "m" in self.context.real.observers.events.chosen:
+                    held.commands = share.commands         # the commit has the events of their misses
                 if self.is_compared(request, share):
                     continue
                 if sight.changes_ms or sight.has_timed_fields:     # it may have to be read again
@@ -385,13 +441,9 @@ cdef class Run:
 
     cdef int release_all(self, Part held, Part part) except -1:
         """The clock is put back to the time of the attempt. Stamps go on from the present."""
-        cdef uint64_t now_ms = self.view.clock.now_ms
         cdef Share share, ended
-        node = self.context.real
-        node_ms = node.now_ms
         self.view.stamp()
-        self.view.clock.now_ms = min(now_ms, part.time_ms or held.time_ms)
-        node.now_ms = self.view.clock.now_ms
+        cdef tuple present = self.put_clock_back(part.time_ms or held.time_ms)
         try:
             for share in held.shares:
                 ended = new_share(share.key, share.db)
@@ -400,9 +452,10 @@ cdef class Run:
                     ended.replies = self.release(share, part.state == COMMITTED)
                 elif not share.key and part.state == COMMITTED:
                     ended.replies = run_commands(self.context, share, False)
+                elif share.commands and part.state == COMMITTED:
+                    self.replies_without_key(share, True)
         finally:
-            self.view.clock.now_ms = now_ms
-            node.now_ms = node_ms
+            self.view.clock.now_ms, self.context.real.now_ms = present
         return 0
 
     cdef bytes release(self, Share share, bint commits):
@@ -414,7 +467,7 @@ cdef class Run:
         if held.lane != self.header.lane:
             reached("a held key was overwritten")
             if commits and 0 < share.deadline_ms <= self.view.clock.now_ms:
-                replies = self.replies_without_key(share)
+                replies = self.replies_without_key(share, False)
             log_replacement(self.view, share.key)
             return replies
         remove_mark(keyspace_of(self.context, share), share.key, &held, share.deadline_ms)
@@ -435,10 +488,10 @@ cdef class Run:
             self.unchanged[share.key] = as_tuple(share.version), as_tuple(last.version)
         return replies
 
-    cdef bytes replies_without_key(self, Share share):
-        """Repeat the trial for a key that had expired by the time of the attempt."""
+    cdef bytes replies_without_key(self, Share share, bint is_observed):
+        """Repeat the trial for a key that was missing at the time of the attempt."""
         self.view.put_blind(share.key, b"", True)
-        cdef bytes replies = self.run_on_trial(share)
+        cdef bytes replies = self.run_on_trial(share, is_observed)
         del self.view.overlay.written[share.key]
         return replies
 
@@ -468,11 +521,20 @@ cdef class Run:
         return part
 
 
+cdef inline void note_expiry(Part answer, uint64_t changes_ms) noexcept:
+    if changes_ms and not 0 < answer.changes_ms < changes_ms:
+        answer.changes_ms = changes_ms
+
+
 cdef object watch_of(Share share):
     try:
         return dot_of(share.watch.split())
     except (ValueError, IndexError):
         raise StoreError(DAMAGED) from None
+
+
+cdef inline bint is_held(Part part) noexcept:
+    return part is not None and part.state == HELD
 
 
 cdef bint may_follow(Part before, Part after) except -1:

@@ -450,6 +450,12 @@ cdef class RoutedJob(Task):
     def ends_transaction(self):
         return self.job.ends_transaction()
 
+    def passes_pins(self):
+        return self.job.passes_pins()
+
+    def is_plain_write(self):
+        return self.job.is_plain_write()
+
     def may_pass_marks(self, bytes key):
         """A read below a majority of all replicas may be outdated anyway, and must not depend on others."""
         cdef Roster roster = self.coordinator.roster

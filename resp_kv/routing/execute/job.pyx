@@ -123,6 +123,14 @@ cdef class Job:
         """Answer for Task.ends_transaction."""
         return False
 
+    def passes_pins(self):
+        """Answer for Task.passes_pins."""
+        return False
+
+    def is_plain_write(self):
+        """Answer for Task.is_plain_write."""
+        return self.is_blind()
+
     def own_receipts(self, roster):
         """Return the stored keys of the receipts that its run may read."""
         return []

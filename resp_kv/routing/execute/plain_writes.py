@@ -72,6 +72,9 @@ class PlainWriteJob(Job):
         """The command has been reported at the node of its client."""
         return []
 
+    def is_plain_write(self) -> bool:
+        return True
+
     def own_receipts(self, roster: Any) -> list[bytes]:
         return [receipt_of(roster, self.stored[0], self.write.hlc, self.write.actor)]
 

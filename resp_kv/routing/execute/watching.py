@@ -77,12 +77,19 @@ def holds(context: Any, place: Place, seen: Seen) -> bool:
     dot = keyspace.dot(key)
     if isinstance(seen, Missing) and may_be_purged(
             node.cluster.coordinator, stored_key(keyspace.database, key), dot, seen.since_hlc):
-        return False
+        return has_alias(keyspace, key) and was_only_held(node, keyspace, key, seen)
     if is_unchanged(keyspace, key, seen):
         return True
     if not is_whole(keyspace.database):
         return was_only_held(node, keyspace, key, seen)
     return bool(node.absent_keys.are_equivalent(place, seen.dot if isinstance(seen, Missing) else seen, dot))
+
+
+def has_alias(keyspace: Any, key: bytes) -> bool:
+    """An alias shows a key's history back to its first mark, whatever has been purged since."""
+    written = None if is_whole(keyspace.database) else written_dot(keyspace, key)
+    return written is not None and bool(
+        first_name_of(keyspace.view, stored_key(keyspace.database, key), written) != written)
 
 
 def was_only_held(node: Any, keyspace: Any, key: bytes, seen: Dot | Missing | None) -> bool:

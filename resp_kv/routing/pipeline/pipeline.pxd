@@ -43,6 +43,7 @@ cdef enum Use:
     READ_USE = 2                   # added per read under way; reads may overlap
     WRITE_USE = 1 << 20            # added per blind write; blind writes may overlap
     SOLE_USE = 1 << 30             # a command that reads and writes: nothing else of this client
+    ORDERED_USE = SOLE_USE + 1     # a transaction that its scheduler keeps behind earlier ones of its keys
     ALONE_USE = 1                  # a command on whole databases: nothing else of this client at all
     JOINED_USE = 0                 # a command of a batch, which stands for its keys in `busy`
 
@@ -140,6 +141,7 @@ cdef class Pipeline:
                  Py_ssize_t value_bytes, uint64_t deadline_ms, Form form) except -1
     cdef Levels levels(self, bint readonly)
     cpdef PendingReply reserve(self, keys, bint silent=*)
+    cdef PendingReply reserve_ordered(self, tuple keys, bint silent)
     cpdef PendingReply reserve_exclusive(self, bint silent=*)
     cdef PendingReply join(self, batch, keys, bint touches_others, bint silent)
     cdef bint extend(self, PendingReply pending) except -1

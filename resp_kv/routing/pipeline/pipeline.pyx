@@ -2,10 +2,11 @@
 
 Many commands of a pipeline are under way at once; each has a PendingReply in the connection's line of replies
 (reply_queue.pyx). Commands that could disturb each other wait: of one key, reads may overlap with reads and
-plain writes with plain writes (they go the same way and keep their order), everything else only comes
-when what is under way has ended. So a client sees its own commands as if they ran one by one. In a whole
-database other clients see that order, too: nothing is under way there beside one batch or one other command,
-except for the plain reads and writes of the lower levels.
+plain writes with plain writes (they go the same way and keep their order). So may transactions across slots
+that write and watch nothing. Everything else only comes when what is under way has ended. So a client sees
+its own commands as if they ran one by one. In a whole database other clients see that order, too: nothing is
+under way there beside one batch or one other command, except for the plain reads and writes of the lower
+levels.
 
 Values may have megabytes, so the number of commands in flight follows their size: it shrinks at once to what
 makes window_bytes, and grows by one with each reply. A GET goes by the size of this node's own version; where
@@ -466,6 +467,11 @@ cdef class Pipeline:
         cdef PendingReply pending = pending_reply(self, AS_BYTES, SOLE_USE, silent)
         return pending if self.take(pending, tuple(dict.fromkeys(keys))) else None
 
+    cdef PendingReply reserve_ordered(self, tuple keys, bint silent):
+        """`reserve` for a transaction across slots that may follow others at once. Its keys differ."""
+        cdef PendingReply pending = pending_reply(self, AS_BYTES, ORDERED_USE, silent)
+        return pending if self.take(pending, keys) else None
+
     cpdef PendingReply reserve_exclusive(self, bint silent=False):
         """Return the PendingReply for a command that may use any key, or None while others are in flight.
         Nothing starts before it has ended."""
@@ -619,6 +625,13 @@ cdef class Pipeline:
                     return 0
             for one in key:
                 self.busy[one] = SOLE_USE
+        elif pending.use == ORDERED_USE:
+            for one in key:
+                uses = self.busy.get(one, ORDERED_USE)
+                if type(uses) is not int or uses < ORDERED_USE or is_reserved(self, one):
+                    return 0
+            for one in key:
+                self.busy[one] = self.busy.get(one, SOLE_USE) + 1
         elif is_reserved(self, key):
             return 0
         else:
@@ -638,7 +651,7 @@ cdef class Pipeline:
         self.has_started = True
         self.coordinator.roster.commands += 1
         self.coordinator.roster.logged_commands += (
-            pending.use == SOLE_USE or not self.coordinator.roster.farthest_ms)
+            pending.use >= SOLE_USE or not self.coordinator.roster.farthest_ms)
         self.writing += pending.use != READ_USE
         self.replies.add(pending)
         return 1
@@ -665,6 +678,11 @@ cdef class Pipeline:
             else:
                 for key in pending.keys:
                     self.busy.pop(key, None)
+            return 0
+        if pending.use == ORDERED_USE:
+            for key in pending.keys:
+                if (uses := self.busy.pop(key, ORDERED_USE)) > ORDERED_USE:
+                    self.busy[key] = uses - 1
             return 0
         uses = self.busy.get(pending.keys, 0) - pending.use
         if uses > 0:

@@ -99,6 +99,12 @@ class UncheckedReads(Honest):
         return step, requests
 
 
+class TrustsPins(Honest):
+    def hears(self, ended):
+        if ended.step in (Step.CHECK, Step.VALIDATE) and any(part.pins for part in ended.requests):
+            ended.objections.clear()
+
+
 class UnreportedDeadlines(Honest):
     def hears(self, ended):
         for answer in ended.answers.values():
@@ -151,6 +157,8 @@ CANARIES = {
     "read_key_of_home_is_not_checked": sending(Step.COMMIT, Step.DECIDE),
     "home_is_not_checked": sending(Step.COMMIT, Step.DECIDE),
     "last_home_is_held_early": replacing(Attempt, "hold_all", hold_together),
+    "writer_trusts_pins": TrustsPins,
+    "reader_trusts_pins": TrustsPins,
     "abort_after_decide": AbortAfterDecide,
     "finish_runs_at_own_time": FinishAtOwnTime,
     "deadline_before_time_is_ignored": UnreportedDeadlines,

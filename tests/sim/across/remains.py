@@ -11,9 +11,10 @@ PAGE_RECORDS = 1000
 
 
 def remains_in(world, is_repaired):
-    """Return the names of the marks and open parts that are left. Until the replicas are repaired, a minority
-    of them may not know that one has ended."""
-    left = []
+    """Return the names of the pins, marks and open parts that are left. Until the replicas are repaired, a
+    minority of them may not know that one has ended."""
+    left = [f"pins at node {machine.number}" for machine in world.machines
+            if machine.node and machine.node.router.across.pins.by_part]
     for partition in range(PARTITIONS):
         nodes = [machine.node for machine in world.machines_of(partition, False) if machine.node]
         counts = Counter(name for node in nodes for name in remains_at(world, node, partition))

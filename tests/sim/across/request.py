@@ -10,6 +10,7 @@ from tests.sim.whole.operation import BITS, RUN_LINES, Form, Operation
 @dataclass(eq=False, repr=False)
 class Request(Operation):
     names: dict = field(default_factory=dict)          # of the keys at the server, where they differ
+    padding: tuple = ()                                # further commands, which are not judged (crowd.py)
 
     @property
     def keys(self):
@@ -21,7 +22,7 @@ class Request(Operation):
 
     @property
     def is_across(self):
-        return self.form is Form.TRANSACTION and self.slot_count > 1
+        return self.form is Form.TRANSACTION and (bool(self.padding) or self.slot_count > 1)
 
     @property
     def name(self):
@@ -37,10 +38,14 @@ class Request(Operation):
         commands = [tuple(self.names.get(word, word) for word in words) for words in self.commands]
         if self.form is Form.SCRIPT:
             return [("EVAL", RUN_LINES, len(self.keys), *self.keys, *map(" ".join, commands))]
-        return [("MULTI",), *commands, ("EXEC",)] if self.form is Form.TRANSACTION else commands
+        if self.form is Form.TRANSACTION:
+            return [("MULTI",), *commands, *self.padding, ("EXEC",)]
+        return commands
 
     def finish(self, replies, now_us):
         """Where most disks are full, a plain write may still be stored on the remaining one."""
+        if self.padding and isinstance(replies[-1], list):
+            replies = [replies[-1][:-len(self.padding)]]
         super().finish(replies, now_us)
         if self.result == NO and self.is_plain_write and self.reply.startswith("MISCONF ") and (
                 not self.reply.endswith("nothing was done")):

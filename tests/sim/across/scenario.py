@@ -15,12 +15,15 @@ for an entry in flight, or for a step of a transaction (rounds.py). Seeds take t
     churn      the same, and members join, leave, die or are replaced
     distant    data centres are up to 300 ms apart. Half of the runs are calm, and the others like `three`
 
+In a quarter of the runs, some transactions have hundreds of keys that others keep setting (crowd.py).
+
 Quorums are strict, and one replica forgets at a time, as docs/guarantees.md demands for one slot. For the
 same reason, keys expire only where clocks agree, and nothing is flushed while a leader may be cut off.
 """
 
 from dataclasses import dataclass, fields
 
+from cluster.placement.cluster_version import PINS
 from tests.sim.across.rounds import StepAmbush
 from tests.sim.across.workload import MIXES
 from tests.sim.changes import draw_changes
@@ -51,17 +54,26 @@ class AcrossOptions(Options):
     slowness: float = 1                    # frames take up to so many times as long, each link in its own way
     has_true_clocks: bool = False
     has_one_slot: bool = False             # for comparison, all keys have the same hash tag
+    crowd: int = 0                         # how many further keys some transactions have
 
     @property
     def is_stormy(self):
         return self.weather == "storm"
 
+    @property
+    def demands_end(self):
+        """Beside nodes that know no pins, a large transaction may starve, and others behind it."""
+        return not self.is_stormy and (not self.crowd or self.first_version >= PINS)
+
     def __str__(self):
-        return f"{Options.__str__(self)}, layout {self.layout}, {self.mix}, {self.families}, {self.ambushes}"
+        return (f"{Options.__str__(self)}, layout {self.layout}, {self.mix}, {self.families}, "
+                f"{self.crowd} further keys, {self.ambushes}")
 
 
-def across(seed, layout=None, mix=None):
+def across(seed, layout=None, mix=None, crowd=None):
     random, layout = stream(seed, "across"), layout or LAYOUTS[seed % len(LAYOUTS)]
+    if crowd is None:
+        crowd = 0 if mix else stream(seed, "crowded").choice((0,) * 6 + (100, 300))
     mix = mix or stream(seed, "mix").choice(list(MIXES))
     is_calm = layout in ("calm", "dead", "clean") or (layout == "distant" and random.random() < 0.5)
     drawn = draw_options(
@@ -74,6 +86,7 @@ def across(seed, layout=None, mix=None):
         final="repair" if random.random() < 0.15 else "reads")
     options = AcrossOptions(*[getattr(drawn, field.name) for field in fields(drawn)], layout=layout)
     options.families = random.choice(("s", "sn", "sn", "nk", "snk", "sh", "sl", "ne", "hl", "nz", "sel"))
+    options.crowd = crowd
     options.item_counts = (3, 6) if options.segment_items else (3, 70)
     options.mix, options.slowness = mix, random.choice((1, 8 / options.delay_ms))
     options.expiring, options.annotating = (0.8, 0.35) if mix == "deadlines" else (0.15, 0.15)
@@ -111,6 +124,8 @@ def draw_layout(options, random):
         options.first_ms += 3 * round_trip_ms
         options.last_ms += LOADED_ROUND_TRIPS * round_trip_ms
         options.think_ms += 4 * round_trip_ms
+        if options.crowd:                  # each large transaction has the few keys for seconds
+            options.clients = 2
 
 
 def draw_moment(options, random):

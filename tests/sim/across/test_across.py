@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from resp_kv.routing.across.pins import Pins
 from resp_kv.routing.across.scheduler import Scheduler
 from tests.sim.across.scenario import LAYOUTS, across
 from tests.sim.history import OK
@@ -16,6 +17,19 @@ from tests.sim.search import calls, passed, shows
 def test_a_history_is_strictly_serializable(search, layout):
     search.reach(lambda seed: across(seed, layout, "transfers"), shows(lambda world: sum(
         one.is_across and one.result == OK for one in world.operations if one.writes) >= 5))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("layout", ["calm", "distant"])
+def test_large_transactions_end_beside_steady_writes(search, layout):
+    search.reach(lambda seed: options if (options := across(seed, layout, crowd=100)).demands_end else None,
+                 calls(Pins, "add", lambda *_: True))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [22526, 24485])
+def test_watches_and_deadlines_outlast_long_waits(seed):
+    passed(across(seed, crowd=0))
 
 
 @pytest.mark.slow

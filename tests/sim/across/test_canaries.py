@@ -22,6 +22,7 @@ def sets_between_holds(world, early, late, transaction=APPENDS, attempts=1):
     world.send(transaction, node=SENDER)
     for attempt in range(1, attempts + 1):
         world.send(f"SET {early} v{10**attempt}", f"SET {late} v{10**attempt + 1}")
+        world.wait_while(lambda: world.calls[-1].node, 20)         # until they have passed its pins
         world.let_pass()
 
 
@@ -93,7 +94,9 @@ CASES = {
     "read_key_of_home_is_not_checked": (
         partial(sets_from_home, transaction="GET s0; APPEND s1 v5"), NO_ORDER),
     "home_is_not_checked": (sets_from_home, NO_ORDER),
-    "last_home_is_held_early": (partial(sets_from_home, attempts=2), NO_ORDER),
+    "last_home_is_held_early": (partial(sets_from_home, attempts=3), NO_ORDER),
+    "writer_trusts_pins": (partial(sets_from_home, attempts=2), NO_ORDER),
+    "reader_trusts_pins": (partial(sets_from_home, transaction="GET s0; GET s1", attempts=2), NO_ORDER),
     "one_read_only": (partial(sets_from_home, transaction="GET s0; GET s1"), NO_ORDER),
     "finish_runs_at_own_time": (partial(expiry_before, steps=[Step.COMMIT], transaction=APPENDS), NO_ORDER),
     "deadline_before_time_is_ignored": (

@@ -45,6 +45,8 @@ MIXES = {                                  # the weights of these; a narrow race
 class Workload(workload.Workload):
     """The two keys of the family `paired`, if there is one, share a slot."""
 
+    crowd = None
+
     def __init__(self, random, options, deadline_ms):
         super().__init__(random, options, deadline_ms)
         self.strings = [key for key in self.keys if key[0] in STRINGS]
@@ -171,7 +173,10 @@ class Workload(workload.Workload):
         return self.operation(Form.COMMAND, [words])
 
     def transaction(self, commands, **fields):
-        return self.operation(Form.TRANSACTION, commands, **fields)
+        request = self.operation(Form.TRANSACTION, commands, **fields)
+        if self.crowd is not None:
+            self.crowd.pad(request)
+        return request
 
     def operation(self, form, commands, **fields):
         return Request(next(self.numbers), form, commands, names=self.names, **fields)

@@ -7,6 +7,7 @@ from itertools import combinations
 from tests.sim.across.canaries import CANARIES
 from tests.sim.across.checker import check_history
 from tests.sim.across.client import Call, Client
+from tests.sim.across.crowd import Crowd
 from tests.sim.across.remains import remains_in
 from tests.sim.across.rounds import Rounds
 from tests.sim.across.workload import Workload
@@ -36,6 +37,7 @@ class AcrossWorld(CallWorld):
         super().__init__(replace(options, canary=""), keep_trace)
         self.canary, self.leaders = CANARIES[options.canary](self), Rounds(self)
         self.workload = Workload(self.stream("workload"), options, self.draw_deadline)
+        self.workload.crowd = Crowd(self) if options.crowd else None
         self.calls, self.failed, self.victims = [], [], set()
         self.keys = [self.key_named(0, name, "plain") for name in self.workload.names.values()]
         self.moments_ms = self.draw_moments()
@@ -112,10 +114,10 @@ class AcrossWorld(CallWorld):
 
     def judge(self):
         """A transaction that was never proposed must have no effect. That spares the search many guesses."""
-        check_history([one for one in self.operations
-                       if one.result == OK or not one.is_across or one.connection in self.leaders.proposed])
+        check_history([one for one in self.operations if one.reads and (
+            one.result == OK or not one.is_across or one.connection in self.leaders.proposed)])
         self.leaders.check_outcomes()
-        if not self.options.is_stormy:
+        if self.options.demands_end:
             self.check_unnoticed([one for one in self.operations if one.node not in self.victims])
 
     def check_unnoticed(self, requests):

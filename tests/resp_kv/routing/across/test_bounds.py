@@ -47,7 +47,7 @@ def test_the_limits_follow_maxmemory(cluster):
     client.pipeline(*multi(["SET", "a", LONG], ["SET", "b", LONG]))
     with pytest.raises(ReplyError, match="32768 keys and 21 MB of commands"):
         client.pipeline(*multi(["DEL", *range(32_769)]))
-    with pytest.raises(ReplyError, match="21 MB of replies; nothing was done"):
+    with pytest.raises(ReplyError, match="21 MB of replies; .*; nothing was done"):
         client.pipeline(*multi("INCR c", ["MGET", *"ab" * 120]))
     assert client.pipeline(*multi("INCR c", ["EXISTS", *range(10_000)])) == [1, 0]
 
@@ -64,7 +64,7 @@ def test_the_weight_of_all_parts_counts(cluster, monkeypatch, tag, create, chang
     client, keys = cluster.connect(0), keys_with(tag, 12)
     for key in keys:
         client.call(create[0], key, *create[1:])
-    with pytest.raises(ReplyError, match=r"^EXECABORT .* 1 MB of old and new values; nothing was done"):
+    with pytest.raises(ReplyError, match=r"^EXECABORT .* 1 MB of old and new values; .*; nothing was done"):
         client.pipeline(*changing(keys))
     cluster.wait_ms(100)
     assert not held_parts(cluster)

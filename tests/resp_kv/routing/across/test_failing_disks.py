@@ -3,8 +3,9 @@
 import pytest
 
 from cluster.errors import WriteRefused
+from cluster.placement.cluster_version import NEWEST
 from cluster.standing.handover import DISK_FAILED
-from resp_kv.routing.across import transaction
+from resp_kv.routing.across import scheduler, transaction
 from resp_kv.routing.across.parts import Step
 from tests.resp_kv.rig import ReplyError
 from tests.resp_kv.routing.across.between_steps import (
@@ -88,6 +89,7 @@ def test_a_read_without_a_leader_does_not_pass_a_mark(cluster):
 
 def test_a_reading_that_cannot_hold_its_keys_reads_again(cluster, monkeypatch):
     monkeypatch.setattr(transaction, "READINGS_MAX", 1)
+    monkeypatch.setattr(scheduler, "PINS", NEWEST + 1)
     stop, replies = stop_before(cluster, Step.VALIDATE, prepare(cluster), LOOK)
     cluster.connect(1).call("INCRBY", "a", 0)
     depose_leader(cluster, "c")

@@ -2,7 +2,9 @@
 
 import pytest
 
+from cluster.placement.cluster_version import NEWEST
 from cluster.placement.keys import stored_key
+from resp_kv.routing.across import scheduler
 from resp_kv.routing.across.parts import Step
 from tests.resp_kv.routing.across.five_nodes import begin, five_nodes, multi, stop_before, stopping
 
@@ -108,7 +110,8 @@ def test_keys_with_one_deadline_expire_together(cluster, is_watched):
     assert finish(cluster, stop, replies) == (None if is_watched else [None, None, 1])
 
 
-def test_a_key_that_expires_between_the_holds_and_is_then_overwritten(cluster):
+def test_a_key_that_expires_between_the_holds_and_is_then_overwritten(cluster, monkeypatch):
+    monkeypatch.setattr(scheduler, "PINS", NEWEST + 1)
     client, other = cluster.connect(0), cluster.connect(1)
     client.call("PEXPIRE", "a", 100)
     check, replies = stop_before(cluster, Step.CHECK, client, multi("INCR b", "INCR a", "INCR c"))

@@ -124,7 +124,7 @@ test-e2e: $(READY)  #: real processes and real clients only
 	$(BIN)/pytest $(SIDE_BY_SIDE) tests/e2e
 
 test-failover: $(READY)  #: three nodes at their defaults, while a leader is cut off, behind, empty, busy, dead or slow; ARGS="-k spread"
-	$(BIN)/pytest -vv $(ON_TWO_CORES_EACH) -m long tests/e2e/failover/test_scenarios.py $(ARGS)
+	$(BIN)/pytest -vv $(ON_TWO_CORES_EACH) -m long tests/e2e/failover --ignore tests/e2e/failover/test_faults.py $(ARGS)
 
 test-faults: $(READY)  #: the same nodes under commands of all kinds, with cut links, failing followers and faults in a row
 	$(BIN)/pytest -vv $(ON_TWO_CORES_EACH) -m long tests/e2e/failover/test_faults.py $(ARGS)

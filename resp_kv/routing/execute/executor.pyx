@@ -38,6 +38,7 @@ from resp_kv.routing.execute.recovery import ReceiptQuery
 
 log = logging.getLogger(__name__)
 
+NO_REPLICA = refusal("CLUSTERDOWN this node holds no replica of the key", Cause.TRY_AGAIN)     # it has moved
 UNKNOWN_SCRIPT = refusal("NOSCRIPT the leader of the key does not know the script", Cause.UNKNOWN_SCRIPT)
 
 
@@ -70,7 +71,7 @@ cdef int execute_incoming(router, IncomingCommand command) except -1:
         if command.number and job.row is not None and pops(job.row):
             job.taker = command.origin, command.number
         if incoming.coordinator.roster.plan_of(command.key).mine < 0:
-            command.answer(None, "CLUSTERDOWN this node holds no replica of the key")
+            command.answer(None, NO_REPLICA)
         elif job.row is not None and job.row.route == SCAN and not is_in_whole(command.key):
             raise BadFrame("a scan as a command")
         elif not incoming.pin_scripts() and command.flags & SHA_ONLY:

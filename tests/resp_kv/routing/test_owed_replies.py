@@ -28,16 +28,16 @@ class Node(faulty.Node):
     """Raises in the middle of whatever sends a frame or sets a timer."""
 
     def send_frame(self, member, frame):
-        self.nodes.step(self)
+        self.nodes.count_step(self)
         return super().send_frame(member, frame)
 
     def answer_frame(self, link, frame):
-        self.nodes.step(self)
+        self.nodes.count_step(self)
         super().answer_frame(link, frame)
 
     def call_later(self, delay_ms, callback):
         if getattr(getattr(callback, "func", None), "__name__", "") != "fail_overdue":
-            self.nodes.step(self)
+            self.nodes.count_step(self)
         super().call_later(delay_ms, callback)
 
 
@@ -45,13 +45,13 @@ class Nodes(faulty.FaultyNodes):
     node_class = Node
     steps_left = 0                   # until the fault
 
-    def step(self, node):
+    def count_step(self, node):
         self.steps_left -= 1
         if self.steps_left == 0:
             raise Injected(node)
 
     def arrive(self, source, target, frame):
-        self.step(self.nodes[target])
+        self.count_step(self.nodes[target])
         super().arrive(source, target, frame)
 
     def guarded(self, work, *arguments):

@@ -181,7 +181,7 @@ def test_a_node_that_holds_no_replica_refuses_to_coordinate(five):
     ended = []
     five[0].coordinator.execute(2, job.stored[0], job.encoded(), 100, 2000, 0, Told(ended))
     five.run()
-    assert ended == [b"-CLUSTERDOWN this node holds no replica of the key\r\n"]
+    assert ended == [b"-CLUSTERDOWN this node holds no replica of the key; nothing was done\r\n"]
 
 
 def Told(ended):

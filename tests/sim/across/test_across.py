@@ -33,6 +33,11 @@ def test_watches_and_deadlines_outlast_long_waits(seed):
 
 
 @pytest.mark.slow
+def test_a_step_that_reaches_a_former_replica_is_sent_again():
+    assert not passed(across(990236)).failed
+
+
+@pytest.mark.slow
 def test_so_is_one_within_a_slot():
     world = passed(replace(across(0), has_one_slot=True))
     assert world.operations and not world.leaders.outcomes
@@ -41,7 +46,7 @@ def test_so_is_one_within_a_slot():
 @pytest.mark.slow
 def test_a_distant_reader_outlasts_its_first_deadline_while_others_commit(search):
     def options_of(seed):
-        options = across(seed, "distant")
+        options = across(seed, "distant", crowd=0)
         return options if options.distance_ms == 150 and not options.is_stormy else None
 
     search.reach(options_of, shows(lambda world: any(
@@ -51,12 +56,12 @@ def test_a_distant_reader_outlasts_its_first_deadline_while_others_commit(search
 
 @pytest.mark.slow
 def test_a_distant_transaction_keeps_waiting_behind_one_that_waits_itself():
-    assert not passed(across(21356)).failed
+    assert not passed(across(21356, crowd=0)).failed
 
 
 @pytest.mark.slow
 def test_a_distant_transaction_keeps_waiting_behind_one_long_attempt(search):
-    search.reach(lambda seed: options if not (options := across(seed, "distant")).is_stormy else None,
+    search.reach(lambda seed: options if (options := across(seed, "distant", crowd=0)).demands_end else None,
                  calls(Scheduler, "waits_at_a_distance", lambda *_: True), first=606)
 
 

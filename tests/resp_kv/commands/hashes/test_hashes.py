@@ -5,6 +5,27 @@ import pytest
 from resp_kv.commands.elements import DRAWS_MAX
 
 
+def test_a_session(rig):
+    assert rig.run("HSET", "session", "user", "7", "name", "Ada") == 2
+    assert rig.run("HSET", "session", "user", "8", "seen", "1") == 1
+    assert rig.run("HMSET", "session", "a", "1", "b", "2").decode() == "OK"
+    assert rig.run("HMGET", "session", "user", "none", "name") == [b"8", None, b"Ada"]
+    assert rig.run("HDEL", "session", "a", "b", "none") == 2
+    assert (rig.run("HLEN", "session"), rig.run("HSTRLEN", "session", "name")) == (3, 3)
+    assert (rig.run("HEXISTS", "session", "name"), rig.run("HSETNX", "session", "name", "x")) == (1, 0)
+    assert rig.run("HINCRBY", "session", "seen", 4) == 5
+    assert rig.run("HINCRBYFLOAT", "session", "seen", "0.1") == b"5.1"
+    assert rig.run("HKEYS", "session") == [b"user", b"name", b"seen"]
+    assert rig.run("HVALS", "session") == [b"8", b"Ada", b"5.1"]
+    assert rig.run("HGETALL", "session") == [b"user", b"8", b"name", b"Ada", b"seen", b"5.1"]
+
+
+def test_a_hash_without_fields_is_gone(rig):
+    rig.run("HSET", "h", "a", "1")
+    assert rig.run("HDEL", "h", "a") == 1
+    assert (rig.run("EXISTS", "h"), rig.run("HGET", "h", "a"), rig.run("HGETALL", "h")) == (0, None, [])
+
+
 def test_a_deadline_stays_while_fields_change(rig):
     rig.run("HSET", "h", "a", "1")
     assert rig.run("EXPIRE", "h", 100) == 1

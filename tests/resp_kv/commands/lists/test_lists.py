@@ -1,6 +1,15 @@
 import pytest
 
 
+def test_a_queue(rig):
+    assert rig.run("RPUSH", "queue", "a", "b", "c") == 3
+    assert rig.run("LPUSH", "queue", "0") == 4
+    assert (rig.run("LPUSHX", "none", "x"), rig.run("RPUSHX", "none", "x")) == (0, 0)
+    assert rig.run("LRANGE", "queue", 0, -1) == [b"0", b"a", b"b", b"c"]
+    assert (rig.run("LPOP", "queue"), rig.run("RPOP", "queue", 2)) == (b"0", [b"c", b"b"])
+    assert (rig.run("LLEN", "queue"), rig.run("RPOP", "queue"), rig.run("EXISTS", "queue")) == (1, b"a", 0)
+
+
 def test_a_range_beyond_both_ends_is_empty(rig):
     least, most = -(1 << 63), (1 << 63) - 1
     rig.run("RPUSH", "l", "a", "b")
@@ -18,6 +27,16 @@ def test_changes_in_the_middle(rig):
     assert rig.run("LTRIM", "l", 1, -2).decode() == "OK"
     assert rig.run("LRANGE", "l", 0, -1) == [b"b", b"x", b"c", b"b"]
     assert (rig.run("LINDEX", "l", 1), rig.run("LPOS", "l", "b", "RANK", -1)) == (b"x", 3)
+
+
+def test_from_one_list_to_another(rig):
+    rig.run("RPUSH", "todo", "a", "b", "c")
+    assert rig.run("LMOVE", "todo", "doing", "LEFT", "RIGHT") == b"a"
+    assert rig.run("RPOPLPUSH", "todo", "doing") == b"c"
+    assert rig.run("RPOPLPUSH", "doing", "doing") == b"a"
+    assert rig.run("LRANGE", "doing", 0, -1) == [b"a", b"c"]
+    assert rig.run("LMPOP", 3, "none", "todo", "doing", "LEFT", "COUNT", 9) == [b"todo", [b"b"]]
+    assert rig.run("LMPOP", 1, "todo", "LEFT") is None
 
 
 def test_a_long_list(rig):

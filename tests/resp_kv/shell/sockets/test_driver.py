@@ -6,11 +6,13 @@ Clients are socket pairs. Whatever the driver asks of the event loop is noted, a
 import contextlib
 import socket
 import time
+from itertools import takewhile
 from types import SimpleNamespace
 
 import pytest
 
 from cluster.bus.wire import frame_of
+from engine import Record
 from resp_kv.shell.cluster.environment import ShellEnvironment
 from resp_kv.shell.sockets.busy import serve_while_busy
 from resp_kv.shell.sockets.driver import Driver
@@ -332,7 +334,9 @@ def test_without_room_answers_are_read_and_requests_wait(served, outgoing):
     ours, theirs = socket.socketpair()
     served.sockets += [ours, theirs]
     link = Link(SimpleNamespace(gossiped=lambda *_: heard.append(1)), outgoing)
-    link.ready = served.store.braked = True
+    link.ready = True
+    for number in takewhile(lambda _: served.engine.write_room(), range(1000)):        # nothing flushes here
+        served.engine.put_record(Record(b"%d" % number, bytes(1 << 20), 1))
     served.driver.add_link(link, theirs)
     ours.send(frame_of("G"))
     served.turn()

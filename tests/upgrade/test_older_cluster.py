@@ -32,6 +32,13 @@ def older(tmp_path):
         yield cluster, expected
 
 
+def empty_node(cluster):
+    node = cluster.newcomer("empty")
+    node.program.unlink()
+    node.program.symlink_to(ROOT)
+    return node
+
+
 def assert_refuses(node, *options):
     before = files_in(node.data)
     node.log_file.write_text("")
@@ -55,10 +62,7 @@ def test_a_new_node_refuses_and_the_release_before_goes_on_to_version_4(older):
     (cluster[2].data / "cluster-version").write_text(f"{OLDEST}\n")
     assert_refuses(cluster[2])
     (cluster[2].data / "cluster-version").unlink()
-    newcomer = cluster.newcomer("empty")
-    newcomer.program.unlink()
-    newcomer.program.symlink_to(ROOT)
-    assert_refuses(newcomer)
+    assert_refuses(empty_node(cluster))
 
     cluster.install(2, checkout_of(BEFORE))
     cluster.start(2)
@@ -79,6 +83,20 @@ def test_a_new_node_refuses_while_raising_the_version_is_interrupted(older):
     cluster[0].start()
     cluster.install(1, ROOT)
     assert_refuses(cluster[1])
+
+    (cluster[2].data / "cluster-version").unlink()
+    cluster[2].start()
+    assert_refuses(empty_node(cluster))
+
+
+def test_an_empty_node_stops_when_the_older_cluster_starts_after_it(older):
+    cluster, _ = older
+    with empty_node(cluster) as newcomer:
+        cluster[0].start()
+        assert newcomer.process.wait(120) == 1 and TWO_WAYS in newcomer.log, newcomer.log
+        newcomer.program.unlink()
+        newcomer.program.symlink_to(checkout_of(BEFORE))
+        newcomer.start()
 
 
 def test_an_absent_member_is_kept_out_until_it_has_the_new_release(older):

@@ -12,12 +12,14 @@ A cluster of several nodes only refuses such a call. Its address is more likely 
 than all of its founders are to have lost their disks, and one stray caller must not take it down.
 """
 
+import asyncio
 import logging
 import os
 from collections.abc import Collection
 from typing import Any
 
 from resp_kv.shell.cluster.handshake import Identity
+from resp_kv.shell.cluster.roll_call import ANSWER_S, check_seeds
 from resp_kv.shell.durable_file import read_file, replace_file
 from resp_kv.shell.preflight import CannotStart
 from resp_kv.shell.storage.own_files import CONFLICT_FILE
@@ -41,6 +43,20 @@ class Callers:
         """The bus port is open from now on. `strangers` holds the connections that are in their handshake."""
         if self.founding.is_listening:
             self.server.loop.call_later(LISTEN_S, self.stop_listening, strangers)
+            self.server.start(self.watch_seeds())
+
+    async def watch_seeds(self) -> None:
+        """Stop if the seeds turn out to run an older cluster, which may have started after this node."""
+        try:
+            while self.membership.document is None:
+                if self.server.cluster.peers.complaints:
+                    await check_seeds(self.server.config, self.server.tls)
+                await asyncio.sleep(ANSWER_S)
+        except CannotStart as refusal:
+            if self.membership.document is None:
+                log.error("%s", refusal)
+                self.server.status = 1
+                self.server.request_stop(None)
 
     def stop_listening(self, strangers: Collection[object]) -> None:
         """The handshake of a distant member takes several round trips, so it is waited for once."""

@@ -11,7 +11,7 @@ A member waits for as long as its connection stays open, so one that has gone ba
 not count. Only a node with the newest topology document among them knows all members, and so the others
 leave the last line to it.
 
-A node that is no member yet calls each seed once, and has no folder to raise.
+A node that is no member yet calls each seed (and again in callers.py), and has no folder to raise.
 """
 
 import asyncio
@@ -210,9 +210,10 @@ class RollCall:
             link.writer.close()
 
     async def note_running(self, link: EarlyLink, other: Identity) -> None:
-        """The release before shows OLDEST as soon as it has promised that, so its document has to tell."""
-        if other.newest == OLDEST and self.me.cluster:
-            if not link.opens:
+        """The release before shows OLDEST as soon as it has promised that, so its document has to tell.
+        Only a member gets that."""
+        if other.newest == OLDEST:
+            if not (link.opens and self.me.cluster):
                 return
             await link.check_document(self.me.cluster)
         self.has_met_current = True

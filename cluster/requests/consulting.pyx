@@ -8,6 +8,7 @@ What it does not answer is read as if it had not been asked: it reaches too few 
 The partition rests for a moment then, and is read in the usual way.
 
 With a value comes its version. Where this node shares the lease, and has the same one, it answers alone next.
+With a head comes its fingerprint (fingerprints.pyx), which release 0.5.0 skips.
 """
 
 cimport cython
@@ -17,10 +18,10 @@ from cluster.bus.waits cimport swap_ending
 from cluster.bus.wire cimport CONSULT, CONSULTED, SLOPPY, STRICT, Header, make_frame, take_part, zero
 from cluster.placement.keys cimport is_stored_key
 from cluster.requests.charging cimport charge_silence
+from cluster.requests.fingerprints cimport Fingerprint, FingerprintSink, fingerprint_of
 from cluster.requests.reads cimport Read, lend
 from cluster.requests.request cimport OTHER_TYPE
 from cluster.storage.store cimport FOUND, PENDING
-from cluster.versions.expiry cimport has_passed
 from cluster.versions.head cimport is_head
 from cluster.versions.row cimport Row, is_held
 from cluster.versions.sibling cimport Unwrapped
@@ -40,8 +41,8 @@ cdef enum:
     VERSION_BYTES = 32             # hlc, actor, annotation, deadline
     REST_MS = 100
 
-cdef bytes NOT_ANSWERED = b"\0\0\0\0", NO_STRING = b"\1\0\0\0-"
-cdef bytes NOT_A_STRING = b"\1\0\0\0t", ON_DISK = b"\1\0\0\0d"
+cdef bytes NOT_ANSWERED = b"\0\0\0\0", NO_STRING = b"\1\0\0\0-", ON_DISK = b"\1\0\0\0d"
+cdef bytes LIVE_HEAD = b"\x11\0\0\0t", DEAD_HEAD = b"\x11\0\0\0-"       # before a Fingerprint
 
 
 cdef class Questions(Sink):
@@ -255,6 +256,7 @@ cdef int hand_out(Consulting consulting, Questions questions, const Frame* frame
     cdef const char* at = frame.body
     cdef const char* end = at + frame.body_bytes
     cdef Py_ssize_t size, i, count = len(questions.keys)
+    cdef Fingerprint fingerprint
     for i in range(count):
         try:
             size = take_part(&at, end)
@@ -270,6 +272,9 @@ cdef int hand_out(Consulting consulting, Questions questions, const Frame* frame
         elif at[0] == c"+":
             consulting.compare(questions, questions.keys[i], at + 1)
             (<Sink>questions.sinks[i]).consulted(at + 1 + VERSION_BYTES, size - 1 - VERSION_BYTES)
+        elif size == 1 + sizeof(Fingerprint) and isinstance(questions.sinks[i], FingerprintSink):
+            memcpy(&fingerprint, at + 1, sizeof(Fingerprint))
+            (<FingerprintSink>questions.sinks[i]).take(fingerprint)
         else:
             (<Sink>questions.sinks[i]).consulted(NULL, OTHER_TYPE if at[0] == c"t" else 0)
         at += size
@@ -333,9 +338,11 @@ cdef bytes shown(const Row* row, uint64_t now_ms):
     cdef uint32_t length
     cdef uint64_t[4] version
     cdef Unwrapped string
+    cdef Fingerprint fingerprint
     version[0], version[1], version[2], version[3] = row.hlc, row.actor, row.annotation, row.expiry.word
     if is_head(row):
-        return NO_STRING if row.tombstone or has_passed(row.expiry, now_ms) else NOT_A_STRING
+        fingerprint = fingerprint_of(row, now_ms)
+        return (LIVE_HEAD if fingerprint.digest else DEAD_HEAD) + (<char*>&fingerprint)[:sizeof(Fingerprint)]
     if not take_shown(row, now_ms, &string):
         return NO_STRING
     answer = PyBytes_FromStringAndSize(NULL, LENGTH_BYTES + 1 + VERSION_BYTES + string.value_bytes)

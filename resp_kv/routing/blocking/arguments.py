@@ -13,6 +13,7 @@ from resp_kv.commands.streams.ids import parsed
 from resp_kv.commands.streams.reading import ReadOptions
 from resp_kv.commands.waiting.popping import timeout_ms
 from resp_kv.errors import CommandError
+from resp_kv.resp.encoding import elements_of
 
 MOVING = frozenset(("blmove", "brpoplpush"))
 READING = frozenset(("xread", "xreadgroup"))
@@ -58,17 +59,26 @@ def turn_of(command: Any, args: list[bytes]) -> bytes:
 
 
 def with_keys(command: Any, args: list[bytes], keys: list[bytes]) -> list[bytes]:
-    """Return the arguments of the same command for some of its keys."""
+    """Return the arguments of the same pop or move for some of its keys."""
     if command.name in MOVING:
         return args
-    if command.name in READING:
-        options: Any = ReadOptions(args, command.name)
-        chosen = [pair for pair in zip(options.keys, options.ids, strict=True) if pair[0] in keys]
-        return [*args[:len(args) - 2 * len(options.keys)],
-                *[key for key, _ in chosen], *[id for _, id in chosen]]
     if command.movable_keys:
         return [*args[:2], b"%d" % len(keys), *keys, *args[3 + int(args[2]):]]
     return [args[0], *keys, args[-1]]
+
+
+def divided(command: Any, args: list[bytes], groups: list[list[bytes]]) -> list[list[bytes]]:
+    """Return the arguments of the same command for each group of its keys."""
+    if command.name not in READING:
+        return [with_keys(command, args, keys) for keys in groups]
+    options: Any = ReadOptions(args, command.name)
+    parts: list[tuple[list[bytes], list[bytes]]] = [([], []) for _ in groups]
+    part_of = {key: part for keys, part in zip(groups, parts, strict=True) for key in keys}
+    for key, word in zip(options.keys, options.ids, strict=True):
+        if key in part_of:
+            part_of[key][0].append(key)
+            part_of[key][1].append(word)
+    return [args[:len(args) - 2 * len(options.keys)] + keys + words for keys, words in parts]
 
 
 def with_ids(args: list[bytes], last_ids: list[bytes]) -> list[bytes]:
@@ -91,6 +101,20 @@ def denial_of(client: Any, command: Any, args: list[bytes]) -> CommandError | No
     except CommandError as error:
         return error
     return None
+
+
+def in_order_of(names: list[bytes], reply: bytes) -> bytes:
+    """Return an encoded reply of XREAD or XREADGROUP with its streams in the order of these names."""
+    places: dict[bytes, list[int]] = {}
+    for place, name in enumerate(names):
+        places.setdefault(b"$%d\r\n%b\r\n" % (len(name), name), []).append(place)
+    parts = elements_of(b"*" + reply[1:])
+    if reply.startswith(b"%"):
+        streams = [(name, name + entries) for name, entries in zip(parts[::2], parts[1::2], strict=True)]
+    else:
+        streams = [(elements_of(pair)[0], pair) for pair in parts]
+    streams.sort(key=lambda stream: places[stream[0]].pop(0))
+    return b"".join([reply[:reply.index(b"\n") + 1], *[text for _, text in streams]])
 
 
 def last_id_in(reply: bytes) -> bytes:

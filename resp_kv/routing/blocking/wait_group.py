@@ -4,7 +4,10 @@ Idle workers repeat one command for ever, such as BRPOP on fifty queues with a t
 registration belongs to the group, and clients join and leave without a message. A notification goes to the
 client that has waited longest. When that client has acted on it, the group registers for the key again, and
 is notified again if something is left. The consumers of one consumer group share a WaitGroup, too. An XREAD
-has one to itself, because it has ids of its own.
+has ids of its own, so its group belongs to its connection.
+
+**Between two commands** a group stays registered for a moment. It leaves only the keys that notify it, so the
+next command registers only for those, and for keys that are new.
 
 **Order between nodes.** A coordinator serves the group whose first client has waited longest, and is not told
 when that client times out. So a notification says since when the next group waits. If that is earlier, the
@@ -23,8 +26,9 @@ from typing import Any
 
 from cluster.timing import timers
 from resp_kv.routing.blocking.arguments import READING
+from resp_kv.routing.blocking.key_filter import Versions
 from resp_kv.routing.blocking.key_queues import LEAVE, REGISTER, RENEW, SERVED, SPARE_MAX
-from resp_kv.routing.blocking.waiter import BlockedClient, Versions
+from resp_kv.routing.blocking.waiter import BlockedClient
 
 EMPTY_POPS = 3
 DISTANT_CONSUMERS = 2                # look after each that is served, so that their number doubles each round
@@ -35,7 +39,8 @@ class WaitGroup:
 
     def __init__(self, blocked: Any, signature: Hashable, number: int, first: BlockedClient) -> None:
         self.blocked, self.signature, self.number = blocked, signature, number
-        self.keys, self.turn, self.level = first.keys, first.turn, first.client.pipeline.write_level
+        self.turn, self.level = first.turn, first.client.pipeline.write_level
+        self.keys: dict[bytes, None] = {}
         self.is_reader = first.command.name in READING
         self.clients: OrderedDict[BlockedClient, None] = OrderedDict()     # the longest waiting first
         self.registered: dict[bytes, tuple[int, int]] = {}         # stored key -> (member, since_ms told)
@@ -52,16 +57,28 @@ class WaitGroup:
     # -- clients ------------------------------------------------------------------------------
 
     def add(self, client: BlockedClient, seen: Versions) -> None:
+        """A reader registers again where it has seen less than the one before, which had other ids."""
         client.group, client.since_ms = self, self.blocked.node.now_ms
         self.clients[client] = None
         self.empty_pops += 1
-        self.resume(() if self.registered else self.keys, seen)
+        if len(self.clients) > 1:
+            self.dispatch()
+            return
+        self.keys = dict.fromkeys(client.keys)
+        if dropped := [key for key in self.seen if key not in self.keys]:
+            self.seen = {key: hlc for key, hlc in self.seen.items() if key in self.keys}
+            self.leave(dropped, [])
+        self.resume([key for key in self.keys if key not in self.registered
+                     or (self.is_reader and seen.get(key, 0) < self.seen[key])], seen)
 
     def resume(self, keys: Iterable[bytes], seen: Versions, status: int = REGISTER) -> None:
         """Register for `keys` again. A key in `seen` notifies when it is newer, any other if it exists."""
         for key in keys:
-            self.seen[key] = seen.get(key, 0)
-            self.register(key, status)
+            if self.clients and key in self.keys:
+                self.seen[key] = seen.get(key, 0)
+                self.register(key, status)
+            else:                        # the previous key had something, and the last client was served
+                self.leave([key], [])
         if self.notified:
             self.dispatch()
 
@@ -77,15 +94,17 @@ class WaitGroup:
             self.pass_on(client)
         elif self.clients:
             self.resume(client.notified, {})
-        elif client.notified or self.notified or self.is_reader or client.client.closing:
+        elif client.client.closing:
             self.close(served)
         else:
-            self.blocked.linger(self)    # a worker that has timed out is back in a moment
+            self.blocked.linger(self)    # a worker is back in a moment
+            notified, self.notified = client.notified | self.notified, {}
+            self.leave(notified, served)
 
     def pass_on(self, consumer: BlockedClient) -> None:
         """Let the next consumer look for itself. No version would show that a flush has removed its group."""
         me = self.blocked.coordinator.roster.me
-        for key in list(consumer.notified) or (self.keys[:1] if consumer.answer is not None else []):
+        for key in list(consumer.notified) or (islice(self.keys, 1) if consumer.answer is not None else []):
             for _ in range(min(len(self.clients), DISTANT_CONSUMERS) if self.is_distant(key) else 1):
                 self.blocked.notify(me, self.number, key, consumer.notified.get(key, 0))
 
@@ -102,7 +121,7 @@ class WaitGroup:
             self.empty_pops = 0
         first = self.first_idle()
         if not self.clients:
-            self.close([])
+            self.leave([key], [])
         elif first and 0 < next_since_ms < first.since_ms and self.registered[key][1] < first.since_ms:
             self.resume([key], {})
         else:
@@ -127,8 +146,6 @@ class WaitGroup:
             client.notify({key: self.notified.pop(key) for key in keys})
 
     def register(self, key: bytes, status: int) -> None:
-        if not self.clients:             # the previous key had something, and the last client was served
-            return
         member, before = self.blocked.coordinator_of(key, self.level), self.registered.get(key, (-1, 0))[0]
         since_ms = (self.first_idle() or next(iter(self.clients))).since_ms
         self.registered[key] = member, since_ms
@@ -150,7 +167,12 @@ class WaitGroup:
             reader.notify({})
 
     def close(self, served: list[bytes]) -> None:
-        self.blocked.forget(self)
-        registered, self.registered = self.registered, {}
-        for key, (member, _) in registered.items():
+        self.leave(list(self.registered), served)
+
+    def leave(self, keys: Iterable[bytes], served: list[bytes]) -> None:
+        """Leave the queues of these keys. The group ends when it has neither a queue nor a client."""
+        members = {key: self.registered.pop(key)[0] for key in keys if key in self.registered}
+        if not (self.registered or self.clients):
+            self.blocked.forget(self)
+        for key, member in members.items():
             self.blocked.send(member, SERVED if served == [key] else LEAVE, self, key)

@@ -14,6 +14,10 @@ first, because it may take from only one of them. So does a notified consumer, b
 when it finds nothing. A peek sees no items of a large collection, and cannot wait for a key that a
 transaction holds, so it leaves those to the coordinator.
 
+A command with many slots tries only the keys that may have something (key_filter.py). A notified reader tries
+those that have changed, and looks at the others only when it has found something. XREAD does that after its
+read, so that a transaction which it has waited for is seen in the other streams, too.
+
 Nothing is popped before its client can receive it. An element is put back if the client is gone, or if the
 outcome of the pop is unknown (pending_pops.py); the client then pops again with a new ticket. BLMOVE and
 XREADGROUP leave what they take in a key, so they report an unknown outcome to the client, which can look
@@ -39,14 +43,17 @@ from resp_kv.routing.blocking.arguments import (
     MOVING,
     READING,
     denial_of,
+    divided,
+    in_order_of,
     last_id_in,
     leaves_pending,
     pops,
+    position_of,
     source_keys,
     turn_of,
     with_ids,
-    with_keys,
 )
+from resp_kv.routing.blocking.key_filter import KeyFilter, Versions, filter_for
 from resp_kv.routing.blocking.pop_job import PopJob, rules_out_receipt, ticket_of
 from resp_kv.routing.execute.context import CommandContext
 from resp_kv.routing.execute.job import Job
@@ -56,8 +63,6 @@ RETRY_MS = 50
 GRACE_MS = 10                        # for a pop that is in flight when its client times out
 NOTHING = frozenset((b"*-1\r\n", b"$-1\r\n", b"_\r\n"))
 LIST_OR_NONE = frozenset((b"+list\r\n", b"+none\r\n"))
-
-Versions = dict[bytes, int]          # stored key -> timestamp of its newest write
 
 
 class BlockedClient:
@@ -69,6 +74,10 @@ class BlockedClient:
         self.since_ms = 0                # the time of day at which it joined that group
         self.timeout_ms = 0
         self.notified: Versions = {}     # the notifications that it is acting on
+        self.filter: KeyFilter | None = None
+        self.tried: list[bytes] = []     # the stored keys of its present attempt
+        self.is_filtered = False         # the other keys need no further look
+        self.has_settled_ids = False     # `args` have ids in the place of `$`
         self.is_new = True               # it is not known yet whether the command has to wait
         self.found_empty: set[bytes] = set()       # by its pops while it was new
         self.skipped_pop = False         # it has joined its group without trying the keys itself
@@ -88,31 +97,72 @@ class BlockedClient:
 
     @property
     def has_keys_together(self) -> bool:
-        """Whether some of its keys may change in one transaction."""
-        return len(set(map(unit_of, self.keys))) < len(self.keys)
+        """Whether some of the keys that it tries may change in one transaction."""
+        return len(set(map(unit_of, self.tried))) < len(self.tried)
 
     @property
     def wants_new_entries(self) -> bool:
         """Whether an id of its XREAD is `$`."""
-        return b"$" in self.args[-len(source_keys(self.command, self.args)):]
+        return self.command.name == "xread" and b"$" in self.id_words
+
+    @property
+    def id_words(self) -> list[bytes]:
+        return self.args[-len(source_keys(self.command, self.args)):]
 
     def begin(self) -> None:
         """Try all keys of the command."""
         if self.blocked.release_if_over(self.client):
             return
         self.client.time_attempt()
-        if self.command.name == "xread" and self.has_keys_together and self.wants_new_entries:
-            self.read_at_coordinators(None)
-        elif self.command.name == "xread" or (pops(self.command) and len(set(map(unit_of, self.keys))) > 1):
+        if self.wants_new_entries and (memo := self.blocked.waiting.memo(self.client)):
+            self.args = with_ids(self.args, list(map(ids.shown, memo)))
+        self.filter = filter_for(self.blocked, self.command, self.args, self.keys)
+        self.tried, self.is_filtered = [], self.command.name != "xread"
+        self.add_other_keys(self.try_keys)
+
+    def add_other_keys(self, then: Callable[[], None]) -> None:
+        """Add the keys that may have something to `tried`. Call `then` unless the client is gone."""
+        def filtered(key_filter: KeyFilter) -> None:
+            self.end_attempt()
+            if not self.is_gone:
+                if self.wants_new_entries:
+                    self.settle_ids(key_filter.last_ids())
+                self.tried = key_filter.to_try(self.tried)
+                then()
+
+        if self.filter is None or len(self.tried) == len(self.keys):
+            self.tried = self.keys
+            then()
+        else:
+            self.is_busy = True
+            levels = self.blocked.router.job_of(self.client, self.command, self.args).levels
+            self.filter.read(levels, partial(filtered, self.filter))
+
+    def try_keys(self) -> None:
+        if not self.tried:
+            self.wait({})
+        elif self.has_keys_together and self.wants_new_entries:
+            self.read_at_coordinators()
+        elif self.command.name == "xread" or (pops(self.command) and len(by_unit(self.tried)) > 1):
             self.peek()
         else:
-            self.pop(self.keys)
+            self.pop(self.tried)
+
+    def settle_ids(self, last_ids: dict[bytes, bytes], seen: Versions | None = None) -> None:
+        """Replace `$` for these stored keys."""
+        names, self.has_settled_ids = source_keys(self.command, self.args), True
+        by_name = {key[PREFIX_BYTES:]: last_id for key, last_id in last_ids.items()}
+        self.args = with_ids(self.args, [by_name.get(name, b"$") for name in names])
+        if self.filter:
+            self.filter.note_last_ids(last_ids, seen)
 
     def notify(self, changed: Versions) -> None:
         """Act on keys that have changed. A client that only pops is given one key at a time."""
         self.notified = changed
         self.client.time_attempt()
         if self.command.name in READING:
+            self.tried = self.filter.with_their_slots(changed) if self.filter and changed else self.keys
+            self.is_filtered = False
             self.peek()
         elif self.skipped_pop and max(changed.values()) >> 16 <= self.since_ms:
             # The write came before the command, so the order of its keys and their types count.
@@ -123,13 +173,15 @@ class BlockedClient:
 
     def wait(self, seen: Versions) -> None:
         """Wait for a notification: the keys had nothing at the versions in `seen`."""
+        if self.is_new and self.has_settled_ids:
+            self.blocked.waiting.remember(self.client, 0, list(map(position_of, self.id_words)))
         self.is_new = False
         self.client.note_blocked()
         if self.blocked.release_if_over(self.client):
             return
         self.client.discount_attempts()
         if self.group is None:
-            self.blocked.group_for(self).add(self, seen)
+            self.blocked.group_for(self).add(self, self.filter.versions() | seen if self.filter else seen)
         else:
             notified, self.notified = self.notified, {}
             self.group.found_nothing(notified, seen)
@@ -143,8 +195,9 @@ class BlockedClient:
 
     def peek(self) -> None:
         self.is_busy, router = True, self.blocked.router
-        dry_run = DryRun(router.job_of(self.client, self.command, self.args),
-                         self.blocked.waiting.memo(self.client), self.found_empty)
+        args = self.args if self.tried is self.keys else divided(
+            self.command, self.args, [[key[PREFIX_BYTES:] for key in self.tried]])[0]
+        dry_run = DryRun(router.job_of(self.client, self.command, args), self.found_empty)
         router.run_unlocked(dry_run, ScatterGather(1, lambda _, error: self.peeked(dry_run, error)).slot(0))
 
     def peeked(self, dry_run: "DryRun", error: Any) -> None:
@@ -153,23 +206,50 @@ class BlockedClient:
             return
         if dry_run.missed and self.is_last_look(dry_run, error):
             self.client.node.observers.tell_misses(self.client, dry_run.missed)
+        if error is None and self.command.name == "xread" and not dry_run.is_left:
+            self.note_streams(dry_run)
         if error is not None:
             self.failed(error, error.is_transient)
         elif dry_run.is_left and self.command.name in READING:
-            self.read_at_coordinators(dry_run.memo)
+            self.read_at_coordinators()
         elif dry_run.reply is BLOCKED:
-            self.blocked.waiting.remember(self.client, 0, dry_run.memo)
             is_behind = any(dry_run.seen.get(key, 0) < hlc for key, hlc in self.notified.items())
             if is_behind and not self.is_new:
                 self.retry_later()       # the replicas that it has read did not have the write yet
             else:
                 self.wait(dry_run.seen)
-        elif self.command.is_write:
-            self.pop(dry_run.touched if pops(self.command) else self.keys)
-        elif self.has_keys_together:
-            self.read_at_coordinators(self.blocked.waiting.memo(self.client))
+        elif pops(self.command):
+            self.pop(dry_run.touched)
+        elif self.command.is_write or self.has_keys_together:
+            self.read_at_coordinators()
         else:
-            self.finish(self.denial() or dry_run.reply)
+            self.finish_reading(dry_run.reply)
+
+    def note_streams(self, dry_run: "DryRun") -> None:
+        """Keep what an XREAD has found out: what `$` stands for, and which streams had nothing."""
+        if dry_run.reply is BLOCKED and self.wants_new_entries:
+            database, names = self.client.keyspace.database, source_keys(self.command, dry_run.args)
+            streams = zip(names, dry_run.args[-len(names):], dry_run.memo, strict=True)
+            self.settle_ids({stored_key(database, name): ids.shown(last_id)
+                             for name, word, last_id in streams if word == b"$"}, dry_run.seen)
+        if self.filter:
+            found = {} if dry_run.reply is BLOCKED else dict(dry_run.reply.pairs)
+            self.filter.note_nothing([key for key in self.tried if key[PREFIX_BYTES:] not in found],
+                                     dry_run.seen)
+
+    def finish_reading(self, reply: Any) -> None:
+        """End an XREAD, or let it read once more if other streams have changed, too."""
+        def filtered() -> None:
+            if len(self.tried) > count:
+                self.try_keys()
+            else:
+                self.finish(self.denial() or reply)
+
+        count, was_filtered, self.is_filtered = len(self.tried), self.is_filtered, True
+        if was_filtered:
+            filtered()
+        else:
+            self.add_other_keys(filtered)
 
     def is_last_look(self, dry_run: "DryRun", error: Any) -> bool:
         """Return whether a peek stands for a run of the command: it begins the wait, or gives the reply."""
@@ -178,27 +258,24 @@ class BlockedClient:
         return self.is_new if dry_run.reply is BLOCKED else not (
             self.command.is_write or self.has_keys_together)
 
-    def read_at_coordinators(self, known_ids: Any) -> None:
+    def read_at_coordinators(self) -> None:
         """Read the streams at their leaders. `$` is replaced by the id that it stands for."""
-        if self.command.name != "xread" or not self.wants_new_entries:
-            self.pop(self.keys)
-        elif known_ids is not None:
-            self.read_after(list(map(ids.shown, known_ids)))
+        if self.command.is_write and not self.is_filtered:
+            self.add_other_keys(self.try_keys)
+        elif not self.wants_new_entries:
+            self.pop(self.tried)
         else:
-            units = list(by_unit(self.keys).values())
+            units = list(by_unit(self.tried).values())
             groups = [[[b"XREVRANGE", name, b"+", b"-", b"COUNT", b"1"] for name in unit] for unit in units]
             self.query(groups, partial(self.found_last_ids, [name for unit in units for name in unit]))
 
     def found_last_ids(self, names: list[bytes], replies: list[bytes], error: Any) -> None:
         if error is None:
-            last_ids = dict(zip(names, map(last_id_in, replies), strict=True))
-            self.read_after([last_ids[name] for name in source_keys(self.command, self.args)])
+            keys = [stored_key(self.client.keyspace.database, name) for name in names]
+            self.settle_ids(dict(zip(keys, map(last_id_in, replies), strict=True)))
+            self.pop(self.tried)
         else:
             self.failed(error, error.is_transient)
-
-    def read_after(self, last_ids: list[bytes]) -> None:
-        self.args = with_ids(self.args, last_ids)
-        self.pop(self.keys)
 
     def query(self, groups: list[list[list[bytes]]], then: Callable[[list[bytes], Any], None]) -> None:
         """Run groups of read-only commands, each group in one piece. Call `then(replies, error)` unless
@@ -225,8 +302,8 @@ class BlockedClient:
             self.finish(denial)
             return
         router = self.blocked.router
-        jobs = [router.job_of(self.client, self.command, with_keys(self.command, self.args, names))
-                for names in by_unit(keys).values()]
+        jobs = [router.job_of(self.client, self.command, args)
+                for args in divided(self.command, self.args, list(by_unit(keys).values()))]
         if pops(self.command):
             jobs[0] = self.blocked.pending_pops.with_ticket(jobs[0], wants_receipt)
         self.is_busy = self.is_pop_sent = True
@@ -239,13 +316,17 @@ class BlockedClient:
         self.is_pop_sent = False
         found = [reply for reply in replies
                  if reply is not None and reply[:1] != b"-" and reply not in NOTHING]
+        if self.filter and self.command.name in READING:
+            of_unit = dict(zip(by_unit(keys), replies, strict=True))
+            self.filter.note_nothing([key for key in keys if of_unit[unit_of(key)] in NOTHING])
         if error is not None and error.is_open and leaves_pending(self.command, self.args):
             found = []                   # the entries of other slots would hide the unknown outcome
         may_withhold = found and not self.is_gone and (pops(self.command) or not self.command.is_write)
         denial = self.denial() if may_withhold else None
         if found and not self.is_gone and denial is None:
             self.served = job, keys
-            self.finish(Encoded(found[0] if len(found) == 1 else concatenated(found)))
+            finish = self.finish if self.command.is_write else self.finish_reading
+            finish(Encoded(self.joined(found)))
             return
         if pops(self.command):
             self.end_undelivered(job, found, error)
@@ -253,8 +334,10 @@ class BlockedClient:
             return
         if denial is not None:
             self.finish(denial)
-        elif error is None and self.is_new and len(keys) < len(self.keys) and keys[0] not in self.found_empty:
+        elif error is None and self.is_new and pops(self.command) and len(keys) < len(self.keys) and (
+                keys[0] not in self.found_empty):
             self.found_empty.update(keys)  # another of its keys may have something
+            self.tried = self.keys
             self.peek()
         elif error is None:
             self.wait({key: hlc for key, hlc in self.notified.items() if key in keys})
@@ -264,6 +347,14 @@ class BlockedClient:
             self.retry_later()
         else:
             self.failed(error, error.is_transient and not (error.is_open and self.command.is_write))
+
+    def joined(self, replies: list[bytes]) -> bytes:
+        """Return the replies of several slots as one. Other streams may stand between those of one slot."""
+        if len(replies) == 1:
+            return replies[0]
+        names = source_keys(self.command, self.args)
+        reply: bytes = concatenated(replies)
+        return in_order_of(names, reply) if self.has_keys_together or len(names) > len(self.keys) else reply
 
     def end_undelivered(self, job: Any, found: list[bytes], error: Any) -> None:
         pending_pops = self.blocked.pending_pops
@@ -384,9 +475,9 @@ class DryRun(Job):
 
     context_class, gathers = DryRunContext, True
 
-    def __init__(self, job: Any, memo: Any, found_empty: set[bytes]) -> None:
+    def __init__(self, job: Any, found_empty: set[bytes]) -> None:
         super().__init__(job.row, job.args, job.db, job.resp, job.home, job.levels)
-        self.memo = memo
+        self.memo: Any = None            # the ids behind which an XREAD would wait
         self.found_empty = found_empty   # stored keys that count as they are, even if they are held again
         self.reply: Any = None           # the reply value, or BLOCKED
         self.touched: list[bytes] = []   # the stored keys that it would write
@@ -402,7 +493,6 @@ class DryRun(Job):
         if not self.is_left:
             if "m" in context.node.observers.events.chosen:
                 self.missed = missed_keys(context, self.row, self.args)
-            context.waits_with = self.memo
             self.reply = self.row.handler(context, self.args)
             self.memo, self.touched = context.memo, list(view.overlay.written)
         self.seen = {key: state.seen.hlc_max for key, state in view.reads.states.items()}

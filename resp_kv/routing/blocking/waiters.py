@@ -23,6 +23,7 @@ from resp_kv.errors import CommandError
 from resp_kv.resp.values import BLOCKED
 from resp_kv.routing.blocking.arguments import MOVING, source_keys, timeout_ms_of
 from resp_kv.routing.blocking.at_leader.origin import Origin
+from resp_kv.routing.blocking.key_filter import Question
 from resp_kv.routing.blocking.key_queues import LEAVE, KeyQueues
 from resp_kv.routing.blocking.messages import Message, Messenger
 from resp_kv.routing.blocking.own_pops import OwnPops
@@ -54,7 +55,8 @@ class BlockedClients:
         self.notifications: deque[tuple[int, bytes, int, int, int]] = deque()
         self.is_notifying = False
         self.membership: Any = None      # plans, favoured, live and responsive members, as of the last tick
-        self.renewals_due = self.probe_ms = 0
+        self.renewals_due = self.probe_ms = self.forget_ms = 0
+        self.vain_reads: dict[Question, bytes] = {}                # see key_filter.py
         self.sent_ms: dict[int, int] = {}                          # member -> when it last got a `Q` frame
         self.origin = Origin(self)
 
@@ -149,7 +151,8 @@ class BlockedClients:
         self.lingering[group] = self.env.monotonic_ms
 
     def forget(self, group: WaitGroup) -> None:
-        del self.groups[group.number], self.by_signature[group.signature]
+        if self.groups.pop(group.number, None):
+            del self.by_signature[group.signature]
         self.lingering.pop(group, None)
 
     # -- between nodes ------------------------------------------------------------------------
@@ -229,6 +232,9 @@ class BlockedClients:
         roster, now_ms = self.coordinator.roster, self.env.monotonic_ms
         if (self.groups or self.origin.waits) and now_ms >= self.probe_ms:
             self.probe(now_ms)
+        if now_ms >= self.forget_ms:
+            self.forget_ms = now_ms + RENEW_MS
+            self.vain_reads.clear()
         membership = roster.plans, roster.favoured, [
             (roster.is_alive(member), roster.is_responsive(member)) for member in range(len(roster.members))]
         if self.membership != membership:
@@ -252,7 +258,7 @@ class BlockedClients:
     def send_to_leader(self, group: WaitGroup) -> None:
         """Move the clients of a group whose database has got one leader since they came: by an upgrade, by
         the end of fallbacks, or by losing a data centre. Nobody can overtake an XREAD, so that stays."""
-        if not (is_in_whole(group.keys[0]) and self.node.traffic.replicated):
+        if not (is_in_whole(next(iter(group.keys))) and self.node.traffic.replicated):
             return
         for blocked in list(group.clients):
             is_idle = not (blocked.is_busy or blocked.is_gone) and self.waiting.answer(blocked.client) is None
@@ -268,7 +274,7 @@ class BlockedClients:
 
     def renew_soon(self) -> None:
         """Renew every group, because the live members have changed or a connection is new."""
-        self.renewals_due = len(self.groups)
+        self.renewals_due, self.forget_ms = len(self.groups), 0
         self.origin.renew_soon()
         for group in self.groups.values():
             group.empty_pops = 0
@@ -278,6 +284,6 @@ def signature_of(blocked: BlockedClient) -> Hashable:
     """Return what the clients of one group have in common. Sidekiq shuffles the order of its keys."""
     client, command = blocked.client, blocked.command
     if command.name == "xread":
-        return blocked
+        return client, client.pipeline.write_level
     keys = frozenset(source_keys(command, blocked.args))
     return client.db, blocked.turn, client.pipeline.write_level, keys

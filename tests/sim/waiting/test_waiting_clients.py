@@ -6,7 +6,7 @@ from unittest.mock import patch
 
 import pytest
 
-from resp_kv.routing.blocking import receipts
+from resp_kv.routing.blocking import key_filter, receipts
 from resp_kv.routing.blocking.at_leader.leader_queues import LeaderQueues
 from resp_kv.routing.blocking.pending_pops import PendingPops
 from resp_kv.routing.blocking.pop_log import PopLog
@@ -29,6 +29,12 @@ def staged(mode, ambushes, seed=1, whole=False):
 @pytest.mark.parametrize("whole", [False, True])
 def test_nothing_is_lost_in_an_ambush(mode, ambushes, whole):
     assert failure_of(staged(mode, ambushes, whole=whole)) is None
+
+
+@pytest.mark.parametrize("mode", ["queue", "group"])
+def test_nothing_is_lost_when_keys_are_filtered(mode):
+    with patch.object(key_filter, "SLOTS_MIN", 1):
+        assert failure_of(replace(staged(mode, HANG_UPS), key_count=3)) is None
 
 
 CANARIES = [(PopLog, "write", KILLS, "is lost"),

@@ -89,6 +89,8 @@ class MarkWaits:
             return False
         if not task.is_plain_write():
             return True
+        if self.waiting >= WAITERS_MAX:                    # it would be refused
+            return False
         timeout_ms = task.levels.write_timeout_ms
         waiter = self.waiters.get(execution)
         return bool(pin.delays_plain_writes and not execution.coordinator.defaults.is_short(timeout_ms) and (

@@ -104,7 +104,7 @@ cdef class Answers:
         try:
             if frame.header.flags & AWAITED:
                 answer = self.replica.apply_awaited(frame.key, <uint32_t>frame.key_bytes, &row,
-                                                    frame.header.flags & PASSES_PINS)
+                                                    passes_pin(self, member, frame))
             else:
                 answer = self.replica.apply(frame.key, <uint32_t>frame.key_bytes, &row, False)
         except (StoreError, DamagedState) as error:
@@ -275,6 +275,15 @@ cdef class Answers:
         with suppress(StoreError):
             self.env.when_loaded(partial(self.again, member, link, copy_of(frame)))
         return 0
+
+
+cdef inline bint passes_pin(Answers answers, int member, const Frame* frame) except -1:
+    """A detour comes too late for a write that another replica has stored. The leader may have shown that, so
+    the log must not write it anew."""
+    if not answers.replica.pinned or frame.header.flags & PASSES_PINS:
+        return True
+    pin = answers.replica.pinned.get(frame.key[:frame.key_bytes])
+    return pin is None or (pin.header is None and answers.roster.plan_of(frame.key).position(member) >= 0)
 
 
 cdef inline bint may_be_outvoted(Plan plan, const Frame* frame) noexcept:

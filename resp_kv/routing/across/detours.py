@@ -44,8 +44,9 @@ class Detours:
             elif self.roster.is_alive(member) and self.roster.is_responsive(member):
                 body = DETOUR_REQUEST + b"".join([LENGTH.pack(len(key)) + key for key in keys])
                 timeout_ms = self.env.timers.of(timers.ATTEMPT_ANSWER, member)
-                self.unanswered += bool(self.router.coordinator.execute(
-                    member, ANY_KEY, body, 1, timeout_ms, 0, ReplySink(self.hear)))
+                if self.router.coordinator.execute(
+                        member, ANY_KEY, body, 1, timeout_ms, 0, ReplySink(self.hear)):
+                    self.unanswered += 1           # `hear` may have been called already
 
     def start(self, then: Callable[[], object]) -> None:
         """Ask again if the attempt has waited so long since that the detours might end before its check."""

@@ -78,6 +78,7 @@ cdef class Divided:
             check_before_scattering(client, row.name, args)
         except (CommandError, StoreError) as error:
             self.unused.append((own[0], db))       # the transaction needs a partition, even so
+            self.has_effects |= row.is_write       # and its connection has not waited for earlier writers
             return encoded_reply(CommandError(error.text), False)
         for at in range(len(own)):
             words = [args[0], *args[1 + step * at:1 + step * (at + 1)], *args[1 + step * len(own):]]

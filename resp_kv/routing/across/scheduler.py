@@ -224,10 +224,20 @@ class Scheduler:
         self.contended.update(dict.fromkeys(group.contended, CONTENDED_USES))
         for transaction in unanswered:
             transaction.was_tried = True
+        self.pass_turn(party)
         self.waiting += unanswered
         if unanswered and self.roster.farthest_ms:         # each turn takes many round trips
             self.note_progress(party)
         self.depart_soon()
+
+    def pass_turn(self, party: Party) -> None:
+        """The later transactions of its connections fare as if they were still input. They have their whole
+        time yet, and are dropped with a closed connection."""
+        clients = {transaction.job.home for transaction in party.transactions}
+        for transaction in self.waiting:
+            if transaction.job.home in clients and not transaction.was_tried:
+                transaction.deadline.renew(self.roster)
+                transaction.was_tried = transaction.job.home.closed
 
     def note_progress(self, party: Party) -> None:
         """Those that have waited for its keys are in a queue that moves, and so are those behind them."""

@@ -36,7 +36,7 @@ class Transaction:
     arrival: int                           # its number at this node
     is_alone: bool                         # it is joined with no other
     may_pin: bool                          # the cluster version allows it
-    was_tried: bool = False
+    was_tried: bool = False                # or an earlier one of its closed connection
     readings: int = 0                      # that were outdated before they could count
     failed_checks: int = 0
     overwritten: tuple[int, ...] = ()      # the partitions in which it has failed a check, the latest first

@@ -1,11 +1,15 @@
 """After a failed check, an attempt pins its keys. So it ends beside writers, and delays them briefly."""
 
 from contextlib import contextmanager
+from itertools import groupby
 from random import Random
 
 import pytest
 
-from resp_kv.routing.across.parts import Step
+from cluster.atomic import mark_waits
+from resp_kv.routing.across import scheduler
+from resp_kv.routing.across.detours import Detours
+from resp_kv.routing.across.parts import Header, Share, Step, new_part
 from resp_kv.routing.across.transaction import Transaction
 from tests.resp_kv.rig import ReplyError
 from tests.resp_kv.routing.across.between_steps import outcome, stored_bytes
@@ -123,6 +127,56 @@ def test_a_write_that_cannot_wait_in_the_log_passes_at_once(pinning, choice):
             assert writer.call("SET", "a", 1) == b"OK" and writer.took_ms < 10
 
 
+def test_a_plain_write_passes_if_too_many_wait(pinning, monkeypatch):
+    with five_nodes() as cluster:
+        stop_before(cluster, Step.VALIDATE, cluster.connect(0), multi("GET a", "GET b"))
+        monkeypatch.setattr(mark_waits, "WAITERS_MAX", 0)
+        assert cluster.connect(1).call("MSET", "a", 1, "{a}b", 1) == b"OK"
+
+
+@pytest.mark.parametrize("is_pin", [False, True], ids=["detour", "pin of a former leader"])
+def test_no_write_is_repeated_that_the_leader_has_shown(is_pin):
+    with five_nodes(delay_ms=1) as cluster:
+        leader, *followers = replicas = cluster.replicas_of("a")
+        writers = [cluster.connect(node) for node in range(5) if node not in replicas]
+        reader, replies, shown = cluster.connect(leader), [], [b"1"]
+        reader.call("INCR", "a")
+        cluster.load([reader], lambda _: [("GET", "a")], 500, 10)      # which gets it the lease
+        key = cluster.key_named(0, "a", "plain").stored
+        for pins in (cluster.machines[node].node.router.across.pins for node in followers):
+            if is_pin:
+                pins.add(Header(), new_part(0, [Share(key, 0)]), True)
+            else:
+                pins.add_detour([key])
+        for number, writer in enumerate(writers):
+            cluster.loop.call_later(number, writer.ask, [("SET", "a", f"v{number}")], replies.append)
+        while len(replies) < len(writers):
+            shown.append(reader.call("GET", "a"))
+            cluster.wait_ms(0.1)
+        values = [value for value, _ in groupby(shown)]
+        assert len(values) == len(set(values)) > 1
+
+
+def test_a_detour_lets_a_write_pass_that_another_replica_has_stored():
+    with five_nodes(lease_reads=False) as cluster:
+        leader, *followers = cluster.replicas_of("a")
+        client, key = cluster.connect(leader), cluster.key_named(0, "a", "plain").stored
+        for node in followers:
+            cluster.machines[node].node.router.across.pins.add_detour([key])
+        with cluster.counting() as traffic:
+            client.call("SET", "a", 1)
+        assert traffic.frame_count(kinds="W") <= len(followers)
+
+
+def test_detours_that_fail_at_once_hold_up_no_attempt(pinning):
+    with five_nodes() as cluster:
+        stop, _ = stop_before(cluster, Step.VALIDATE, cluster.connect(0), multi("GET a", "GET b"))
+        node, ended = cluster.machines[0].node, []
+        node.coordinator.clock.agreed = False
+        Detours(node.router, stop.requests).start(lambda: ended.append(True))
+        assert ended
+
+
 @pytest.mark.parametrize("write", ["INCR a", "HSET a f 1", "SET a 1 NX"])
 def test_a_logged_write_waits_as_long_as_the_attempt_lasts(pinning, write):
     with five_nodes() as cluster:
@@ -193,6 +247,27 @@ def test_no_retry_begins_after_its_client_has_gone():
         assert other.call("MGET", "a", "b") == [b"new", b"new"]
 
 
+def test_the_later_transactions_of_a_closed_connection_are_dropped():
+    with five_nodes() as cluster:
+        client = cluster.connect(0)
+        stop, _ = stop_before(cluster, Step.CHECK, client, multi("SET a 1", "SET b 1"))
+        begin(client, multi("SET a 2", "SET c 2"))
+        cluster.wait_until(lambda: total(cluster, "queued_transactions"))
+        client.close()
+        stop.go_on()
+        cluster.wait_ms(3000)
+        assert cluster.connect(1).call("MGET", "a", "b", "c") == [b"1", b"1", None]
+
+
+def test_a_transaction_whose_only_write_is_refused_keeps_its_place():
+    with five_nodes() as cluster:
+        client = cluster.connect(0)
+        stop, _ = stop_before(cluster, Step.HOLD, client, multi("SET a 1", "SET b 1"))
+        replies = begin(client, multi("MSET c 1 d 1 e", "GET a", "GET b"))
+        cluster.wait_ms(50)
+        assert outcome(cluster, stop, replies)[1:] == [b"1", b"1"]
+
+
 @pytest.mark.parametrize("has_writers", [False, True])
 def test_the_transactions_of_one_connection_are_joined_in_their_order(has_writers):
     with five_nodes() as cluster:
@@ -202,6 +277,13 @@ def test_the_transactions_of_one_connection_are_joined_in_their_order(has_writer
             listed, _ = client.pipeline(*commands, *multi("LRANGE index 0 -1", "GET k0"))
         assert listed == [key.encode() for key in KEYS]
         assert total(cluster, "attempts") <= 4
+
+
+def test_transactions_that_cannot_be_joined_do_not_time_out_behind_each_other(monkeypatch):
+    monkeypatch.setattr(scheduler, "JOINED_KEYS_MAX", 2)
+    with five_nodes(delay_ms=50) as cluster:
+        commands = [words for _ in range(60) for words in multi("INCR a", "INCR b")]
+        assert cluster.connect(0).pipeline(*commands) == [60, 60]
 
 
 def test_errors_name_the_remedies(monkeypatch):

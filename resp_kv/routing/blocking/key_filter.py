@@ -55,7 +55,8 @@ class KeyFilter:
         read_fingerprints(self.blocked.coordinator, self.keys, levels, take)
 
     def versions(self) -> Versions:
-        return {key: found[0] for key, found in self.fingerprints.items() if found}
+        """Return the versions at which streams had nothing. A pop may wait before it has tried every key."""
+        return {key: found[0] for key, found in self.fingerprints.items() if found and self.options}
 
     def last_ids(self) -> dict[bytes, bytes]:
         """Return the ids that `$` is known to stand for. Those of one slot have to be read together."""

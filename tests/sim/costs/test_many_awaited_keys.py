@@ -111,3 +111,22 @@ def test_a_transaction_is_seen_in_all_of_its_streams():
             reply = await_write(cluster, reader, xread(positions), writer, ("MULTI",), *writes, ("EXEC",))
             assert tuple(key.decode() for key, _ in reply) == names
             positions |= dict.fromkeys(names, step)
+
+
+def test_a_worker_that_loses_one_key_twice_takes_from_another(monkeypatch):
+    def precede(name, *command):
+        def step(self, *args):
+            if self.is_new:
+                rival.ask([command], lambda _: usual(self, *args))
+            else:
+                usual(self, *args)
+
+        usual = getattr(waiter.BlockedClient, name)
+        monkeypatch.setattr(waiter.BlockedClient, name, step)
+
+    precede("peek", "RPUSH", NAMES[0], "taken")
+    precede("pop", "DEL", NAMES[0])
+    with simulated("aaa", partitions=8) as cluster:
+        rival, worker = cluster.connect(0), cluster.connect(2)
+        rival.pipeline(("RPUSH", NAMES[0], "taken"), ("RPUSH", NAMES[5], "left"))
+        assert worker.call("BLPOP", *NAMES, 1) == [NAMES[5].encode(), b"left"]

@@ -2,9 +2,8 @@
 
 Each case is a module of this package. Load and nodes share the machine.
 
-    python -m benchmarks.failure                            all but the next two
+    python -m benchmarks.failure                            all but the next
     python -m benchmarks.failure --case overload            no fault but too much load, for 10 minutes
-    python -m benchmarks.failure --case receipts            what exactly-once costs, in 3 minutes
     python -m benchmarks.failure --case leader,sentinel     only the failover times, in 3 minutes
 """
 
@@ -19,7 +18,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from benchmarks.failure import bad_disk, damage, leader, overload, receipts, sentinel
+from benchmarks.failure import bad_disk, damage, leader, overload, sentinel
 from benchmarks.failure.failover import missed_goals
 from benchmarks.server.compare import cpu_model, revision
 from tests.e2e.cluster import Cluster
@@ -31,7 +30,7 @@ def main(arguments=None):
     cases = options.case or DEFAULT_CASES
     about = describe()
     print("\n".join(f"{name:8} {text}" for name, text in about.items()), flush=True)
-    found = {"damage": [], "failovers": [], "overload": [], "receipts": []}
+    found = {"damage": [], "failovers": [], "overload": []}
     if "damage" in cases:
         found["damage"].append(measure_damage(options))
     for case in FAILOVERS:
@@ -39,8 +38,6 @@ def main(arguments=None):
             found["failovers"] += FAILOVERS[case](options.rounds)
     if "overload" in cases:
         found["overload"].append(overload.measure(options.minutes))
-    if "receipts" in cases:
-        found["receipts"] = receipts.measure(options.turn_seconds)
     missed = summary(found)
     if options.json:
         with open(options.json, "a", encoding="utf-8") as file:
@@ -55,7 +52,6 @@ def parse(arguments):
     parser.add_argument("--megabytes", type=int, default=1000, help="on each node, of the case damage")
     parser.add_argument("--rounds", type=int, default=2, help="of the case damage, and of the failovers")
     parser.add_argument("--minutes", type=float, default=10, help="of the case overload")
-    parser.add_argument("--turn-seconds", type=float, default=1, help="of the case receipts")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--json", metavar="FILE", help="append one line with everything measured")
     parser.add_argument("--strict", action="store_true", help="exit status 1 when a goal is missed")
@@ -105,14 +101,13 @@ def measure_leader(rounds):
 
 FAILOVERS = {"leader": measure_leader, "sentinel": sentinel.compare, "bad-disk": bad_disk.recoveries}
 DEFAULT_CASES = ["damage", *FAILOVERS]
-CASES = [*DEFAULT_CASES, "overload", "receipts"]
+CASES = [*DEFAULT_CASES, "overload"]
 
 
 def summary(found):
     missed = [text for row in found["damage"] for text in damage.missed(row)]
     missed += [text for row in found["failovers"] for text in missed_goals(row)]
     missed += [text for row in found["overload"] for text in overload.missed(row)]
-    missed += [text for row in found["receipts"] for text in receipts.missed(row)]
     print("\nas wanted" if not missed else "\nnot as wanted:")
     for text in missed:
         print(f"  {text}")

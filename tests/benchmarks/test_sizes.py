@@ -96,6 +96,7 @@ def test_a_server_that_has_one_of_the_ports_is_left_alone(server):
         pass
 
 
+@pytest.mark.long
 @needs_programs
 @pytest.mark.parametrize(("options", "stores"), [
     pytest.param(["--", "--leader-affinity-rate", "0"], 5, marks=pytest.mark.slow, id="no affinity"),

@@ -143,7 +143,7 @@ def test_writes_that_could_not_be_sent_count_from_when_they_were_due(generator, 
 
 
 @needs_compiler
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_short_run_prints_its_figures_and_leaves_no_data(tmp_path):
     done = subprocess.run(
         [sys.executable, "-m", "benchmarks.sustained", "--only", "standalone", "--keys", "500",

@@ -125,7 +125,7 @@ def test_operations_that_wait_for_a_client_count_from_when_they_were_due(generat
     assert max(generator.latencies_ms(server)) == pytest.approx(1000 * result.seconds, abs=0.01)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_short_run_prints_its_figures_and_leaves_no_data(tmp_path):
     done = subprocess.run(
         [sys.executable, "-m", "benchmarks.ycsb", "--only", "current", "--keys", "300", "--rate", "500",

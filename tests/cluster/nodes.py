@@ -270,12 +270,6 @@ class Nodes:
         self.nodes[number].coordinator.read(stored_key(0, key), level, timeout_ms, asked)
         return self.after(asked, run)
 
-    def execute_at(self, number, member, key, name):
-        """Have another node run one of its `commands`."""
-        asked = Asked()
-        self.nodes[number].coordinator.execute(member, stored_key(0, key), name, QUORUM, 2000, 0, asked)
-        return self.after(asked, True)
-
     def command(self, number, run, *keys, levels=None, go=True):
         """An Execution at a node: [(reply, error)], empty while it runs."""
         ended = []

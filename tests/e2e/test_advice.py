@@ -85,6 +85,7 @@ def test_a_node_of_three_gets_a_wrong_secret_and_then_dies(tmp_path):
         assert cluster[1].client().get("a") == b"1"
 
 
+@pytest.mark.long
 def test_a_dead_node_of_three_is_replaced_and_a_fourth_brings_fallbacks(tmp_path):
     def doctor():
         return json.loads(run("doctor", "--json", "--at", first)[1])
@@ -291,6 +292,7 @@ def test_a_node_on_another_machine_announces_an_address_that_leads_to_it(tmp_pat
             says(at(node), "cluster", "status", "--at", at(cluster[0]))
 
 
+@pytest.mark.long
 def test_two_data_centres_work_alone_after_the_advice_of_the_doctor(tmp_path):
     def advice():
         shown = forking.run("doctor", "--at", f"127.0.0.1:{cluster[0].port}", "--json")

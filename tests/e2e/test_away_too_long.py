@@ -7,7 +7,7 @@ import pytest
 from tests.e2e.cluster import Cluster
 from tests.e2e.server import eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 KEYS = 300
 DELETED, OVERWRITTEN, EXPIRED = range(100), range(100, 150), range(150, 200)
 EXPIRES_MS = 4000

@@ -86,6 +86,7 @@ def test_a_flushall_is_undone_in_place_and_the_old_folder_is_refused(cluster, tm
     assert absent.client(db=1).incr("rounds") == 3
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("nodes", [3, pytest.param(5, marks=pytest.mark.long)])
 def test_a_node_dies_during_the_backup_and_is_refilled_in_a_copy(tmp_path, monkeypatch, nodes):
     backups, store = tmp_path / "backups", NodeCopy.store
@@ -108,6 +109,7 @@ def test_a_node_dies_during_the_backup_and_is_refilled_in_a_copy(tmp_path, monke
         assert copy.client(1, db=1).incr("rounds") == 2
 
 
+@pytest.mark.long
 def test_a_bad_disk_and_then_a_silent_node_take_no_period_away(cluster, node, tmp_path, monkeypatch):
     backups, disk, read = tmp_path / "backups", BadDisk(cluster[2].data), NodeCopy.read
     assert cluster[2].stop() == 0
@@ -149,8 +151,9 @@ def test_no_backup_without_a_majority_of_complete_replicas(cluster, tmp_path):
     assert listed(backups) == []
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not shutil.which("redis-benchmark"), reason="redis-benchmark is not installed")
-@pytest.mark.parametrize("down", [1, pytest.param(0, marks=pytest.mark.long)])
+@pytest.mark.parametrize("down", [1, 0])
 def test_a_cluster_under_redis_benchmark_goes_back_to_the_second_before_a_flushall(cluster, tmp_path, down):
     backups, client = tmp_path / "backups", cluster[0].client()
     with contextlib.ExitStack() as afterwards:

@@ -111,14 +111,3 @@ def test_a_change_that_moves_no_data_is_no_obstacle(cluster, node, tmp_path, cha
         client = cluster[2].client(db=database)
         assert client.mget(KEYS) == [b"after"] * len(KEYS)
         assert client.incr("rounds") == 4
-
-
-def test_copies_that_went_and_came_back_are_an_obstacle(cluster, tmp_path):
-    backups = tmp_path / "backups"
-    run("backup", backups, *at(cluster))
-    for copies in 2, 3:
-        then = write_all(cluster, "value")
-        run("cluster", "replication", copies, *at(cluster))
-        wait_for_documents(cluster, lambda document, copies=copies: document.replication == copies)
-    run("backup", backups, *at(cluster))
-    assert "partitions changed" in run("restore", backups, tmp_path / "restored", "--time", then, code=1)

@@ -62,7 +62,8 @@ def test_good_backups_pass_and_nothing_is_left_behind(backups, tmp_path):
 
 @pytest.mark.parametrize(("number", "suffix", "fault", "failing"), [
     (0, ".sst", "flipped", [True, True, False]), (0, ".sst", "flipped before the copy", [True, True, False]),
-    (1, ".log", "flipped before the copy", [False, True, False]), (1, ".log", "deleted", [False, True])])
+    (1, ".log", "flipped before the copy", [False, True, False]),
+    pytest.param(1, ".log", "deleted", [False, True], marks=pytest.mark.long)])
 def test_damage_is_found_and_the_rest_is_still_checked(backups, number, suffix, fault, failing):
     path = sorted(backups.glob("*.json"))[number]
     [node] = json.loads(path.read_text())["nodes"]

@@ -147,7 +147,7 @@ FAULTS = {
 
 
 @pytest.mark.parametrize("fault", [
-    "reads fail", "reads hang", "writes fail", *long_cases("reads are slow", "syncs hang")])
+    "reads fail", *long_cases("writes fail", "reads hang", "reads are slow", "syncs hang")])
 def test_the_leader_gives_up_its_work_and_returns(cluster, fault):
     """Not even its own clients get an error. The exception is a write of theirs that is under way when the
     log fails: it has no receipt, so its outcome is unknown. With that fault they begin a moment later."""
@@ -177,6 +177,7 @@ def test_the_leader_gives_up_its_work_and_returns(cluster, fault):
     assert [load.harm() for load in loads] == [UNHARMED] * 2
 
 
+@pytest.mark.long
 def test_a_bad_sector_costs_no_error_and_is_mended(cluster):
     victim, _ = victim_and_others(cluster)
     wait_for_cleanup(victim)               # its restart may have begun a compaction
@@ -209,6 +210,7 @@ def test_the_others_do_not_wait_for_an_event_loop_that_hangs(cluster, operation,
     assert load.harm() == UNHARMED
 
 
+@pytest.mark.long
 def test_a_sync_that_all_writes_wait_for_hangs(cluster):
     victim, others = victim_and_others(cluster)
     with configured(cluster, "appendfsync", "always"), load_on(
@@ -222,6 +224,7 @@ def test_a_sync_that_all_writes_wait_for_hangs(cluster):
     assert load.harm() == UNHARMED
 
 
+@pytest.mark.long
 def test_a_failed_fsync_needs_a_restart(cluster):
     victim, others = victim_and_others(cluster)
     with load_on(cluster, cluster.nodes, cold_load.ALL, follows_maps=True) as load:
@@ -238,6 +241,7 @@ def test_a_failed_fsync_needs_a_restart(cluster):
     assert not names("status", others[0], victim, "")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("operation, ms", [("read", 1200), *long_cases(("sync", 1500))])
 def test_disks_that_are_all_slow_move_no_leader(cluster, operation, ms):
     leader, _ = victim_and_others(cluster)
@@ -257,6 +261,7 @@ def test_disks_that_are_all_slow_move_no_leader(cluster, operation, ms):
     assert not any(info["partitions_behind"] for info in shown)
 
 
+@pytest.mark.long
 def test_a_follower_that_reads_nothing_finds_its_bad_disk(cluster):
     leader, (follower, _) = victim_and_others(cluster)
     follower.disk.fail("read")

@@ -174,6 +174,7 @@ def test_a_node_that_freezes_in_a_script_is_replaced(cluster):
         cluster.mend()
 
 
+@pytest.mark.long
 @needs_openssl
 def test_a_standalone_cluster_with_tls_is_busy_like_one_redis(tmp_path):
     options = "--tls-cluster", "yes", *tls_options(make_certificates(tmp_path))

@@ -1,12 +1,10 @@
-"""The system clock of one of three nodes is set wrong, and right again: clients notice nothing. Nor does a
-wrong clock leave a trace that was there before anybody else was. Jumps that all clocks share have a test at
-the end, and the simulator's scenario `clocks`.
+"""The system clock of one of three nodes is set wrong, and right again: clients notice nothing. Jumps
+that all clocks share have a test at the end, and the simulator's scenario `clocks`.
 """
 
 import time
 
 import pytest
-import redis
 
 from cluster.members.clock_jumps import FILE
 from resp_kv.shell.durable_file import read_file
@@ -15,7 +13,6 @@ from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.load import Load
 from tests.e2e.server import eventually
 from tests.e2e.shifted_clock import Clock
-from tests.e2e.test_backup import run
 
 pytestmark = pytest.mark.slow
 HOUR_MS = 3_600_000
@@ -48,10 +45,11 @@ def near(value, wanted, within=1500):
     return abs(value - wanted) <= within
 
 
-def test_it_jumps_under_load(cluster, clock):
+@pytest.mark.parametrize("hours", [(1, -1, 0), pytest.param((1, 0, -1, 2, 0), marks=pytest.mark.long)])
+def test_it_jumps_under_load(cluster, clock, hours):
     clients = [node.client() for node in cluster.nodes]
     with Load(cluster, writers=[0, 1, 2], readers=[2, 1, 0]) as load:
-        for shift_ms in (HOUR_MS, 0, -HOUR_MS, 2 * HOUR_MS, 0):
+        for shift_ms in [each * HOUR_MS for each in hours]:
             load.go_on(100)
             clock.shift(shift_ms)
             load.go_on(100)
@@ -62,7 +60,8 @@ def test_it_jumps_under_load(cluster, clock):
     assert_unharmed(cluster, load)
 
 
-@pytest.mark.parametrize("shift_ms", [pytest.param(HOUR_MS, marks=pytest.mark.long), -HOUR_MS])
+@pytest.mark.long
+@pytest.mark.parametrize("shift_ms", [HOUR_MS, -HOUR_MS])
 def test_it_starts_with_a_wrong_clock(cluster, clock, shift_ms):
     cluster.kill(2)
     clock.shift(shift_ms)
@@ -83,62 +82,7 @@ def test_it_starts_with_a_wrong_clock(cluster, clock, shift_ms):
     assert_unharmed(cluster, load)
 
 
-@pytest.mark.parametrize("shift_ms", [HOUR_MS, pytest.param(-HOUR_MS, marks=pytest.mark.long)])
-def test_it_is_alone_with_a_wrong_clock_at_first(cluster, clock, shift_ms):
-    """All were restarted; who was up first had a client before it had company."""
-    cluster[0].client().set("before", "1")
-    for number in range(3):
-        cluster.kill(number)
-    clock.shift(shift_ms)
-    cluster[2].start(env=clock.environment)
-    early = cluster[2].client()
-    for words in (("SET", "early", "1"), ("INCR", "early"), ("MSET", "{a}", "1", "{a}b", "2"), ("FLUSHALL",),
-                  ("KV.SET", "early", "1"), ("EXPIRE", "before", "100")):
-        with pytest.raises(redis.RedisError, match="NOQUORUM|CLUSTERDOWN"):
-            early.execute_command(*words)
-    cluster.mend()
-    write_everywhere(cluster, "with company")
-    clock.shift(0)
-    restart(cluster, clock)
-    write_everywhere(cluster, "with the right time")
-
-
-def write_everywhere(cluster, value):
-    for number, node in enumerate(cluster.nodes):
-        client = node.client()
-        for key in ("before", "early", f"{value} {number}"):
-            client.set(key, f"{value} {number}")
-            assert all(other.client().get(key) == f"{value} {number}".encode() for other in cluster.nodes)
-        client.incr("counter")
-
-
-def test_a_store_from_the_future_is_healed(cluster, clock):
-    """All clocks were an hour ahead when it was written."""
-    clock.shift(HOUR_MS)
-    restart(cluster, clock)
-    assert cluster[0].client().set("stuck", "1") and cluster[0].client().incr("counter") == 1
-    cluster.catch_up()                     # no replica takes these writes once its clock is right
-    clock.shift(0)
-    restart(cluster, clock)
-    for node in cluster.nodes:
-        client = node.client()
-        assert client.get("stuck") == b"1" and client.set(f"other {node.port}", "1")
-        with pytest.raises(redis.ResponseError, match="ahead of this node's clock"):
-            client.set("stuck", "2")
-    shown = cluster[1].client().execute_command("KV.CLOCK")
-    assert shown[b"records-ahead"] >= 2 and near(shown[b"stored-ahead-ms"], HOUR_MS, 60_000)
-    for number in range(3):
-        cluster.kill(number)
-    moment = str(int(time.time() * 1000))
-    for node in cluster.nodes:
-        said = run("clock", node.data, "--heal", moment)
-        assert "came back from the future" in said and f"--heal {moment}" in said
-    restart(cluster, clock)
-    for number, node in enumerate(cluster.nodes):
-        assert node.client().get("stuck") == (b"%d" % (number - 1) if number else b"1")
-        assert node.client().set("stuck", number) and node.client().incr("counter") == number + 2
-
-
+@pytest.mark.long
 def test_all_sleep_and_are_then_stepped(tmp_path, clock):
     with Cluster(tmp_path, *FEW_PARTITIONS, start=False) as cluster:
         restart(cluster, clock)

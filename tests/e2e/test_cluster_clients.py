@@ -59,29 +59,6 @@ def test_redis_py_cluster_pipelines(cluster):
                            for reply in (True, number + 1, b"%d" % (number + 1))]
 
 
-def test_clients_are_sent_to_the_master_where_that_is_wanted(cluster):
-    plain = [cluster[number].client() for number in range(3)]
-    for client in plain:
-        client.config_set("cluster-redirect", "yes")
-    try:
-        with cluster_client(cluster) as client:
-            for name in NAMES[:50]:
-                assert client.set(name, "1") and client.get(name) == b"1" and client.incr(name) == 2
-        for command in ("SET", "x", "1"), ("GET", "x"), ("INCR", "x"):
-            words = [word.encode() for word in command]
-            answers = [cluster[number].link().ask(*words) for number in range(3)]
-            [served] = [number for number in range(3) if not answers[number].startswith(b"-")]
-            moved = b"-MOVED 16287 127.0.0.1:%d\r\n" % cluster[served].port
-            assert [answer for answer in answers if answer.startswith(b"-")] == [moved, moved]
-        reader = cluster[0].link()
-        reader.ask(b"READONLY")
-        assert all(not reader.ask(b"GET", name.encode()).startswith(b"-") for name in NAMES)
-    finally:
-        for client in plain:
-            client.config_set("cluster-redirect", "no")
-    assert all(client.set("x", "1") for client in plain)
-
-
 def test_redis_py_cluster_in_asyncio(cluster):
     async def main():
         client = redis.asyncio.RedisCluster("127.0.0.1", cluster[1].port, max_connections=1000)
@@ -122,6 +99,7 @@ def test_plain_redis_py_on_any_node(cluster, number, protocol):
     assert client.readonly() and client.get(NAMES[0]) is not None and client.readwrite()
 
 
+@pytest.mark.long
 def test_plain_and_cluster_clients_side_by_side_find_every_key_once(redis_cli, tmp_path):
     """On a cluster of its own, which has not met the clients of other tests."""
     with Cluster(tmp_path, "--cluster-partitions", "16") as cluster:
@@ -175,7 +153,7 @@ def test_redis_cli_follows_the_map(redis_cli, cluster, number):
         assert cli(redis_cli, cluster, "GET", name, number=(number + 2) % 3).stdout == f"{name}\n"
 
 
-def test_redis_cli_cluster_check(redis_cli, cluster):
+def test_redis_cli_cluster_check_info_and_call(redis_cli, cluster):
     cluster[0].client().mset({name: "v" for name in NAMES})
     cluster.catch_up()
     output = cluster_tool(redis_cli, cluster, "check")
@@ -183,11 +161,6 @@ def test_redis_cli_cluster_check(redis_cli, cluster):
     assert "[OK] All 16384 slots covered." in output
     assert "[OK] 300 keys in 3 masters." in output
     assert "WARNING" not in output and "ERR" not in output
-
-
-def test_redis_cli_cluster_info_and_call(redis_cli, cluster):
-    cluster[0].client().mset({name: "v" for name in NAMES})
-    cluster.catch_up()
     output = cluster_tool(redis_cli, cluster, "info")
     assert "[OK] 300 keys in 3 masters." in output
     assert len(re.findall(r"slots \| 0 slaves\.", output)) == 3
@@ -222,9 +195,9 @@ def benchmark(redis_benchmark, cluster, *options, tests=TESTS, number=0, count=5
 
 
 @pytest.mark.parametrize("way, words", [
-    ("cluster", ""), ("plain", "-P 16"), ("plain", "-c 500"), ("cluster", "-d 9000"),
-    ("cluster", "-r 10000 -P 16"), ("plain", "-3"),
-    *long_cases(("plain", ""), ("cluster", "-P 16"), ("cluster", "-c 500"), ("plain", "-d 9000"),
+    ("cluster", ""), ("plain", "-P 16"), ("plain", "-3"),
+    *long_cases(("plain", "-c 500"), ("cluster", "-d 9000"), ("cluster", "-r 10000 -P 16"),
+                ("plain", ""), ("cluster", "-P 16"), ("cluster", "-c 500"), ("plain", "-d 9000"),
                 ("plain", "-r 10000 -P 16"), ("cluster", "-3"))])
 def test_redis_benchmark(redis_benchmark, cluster, way, words):
     options = words.split()

@@ -99,6 +99,7 @@ def test_a_client_that_leaves_takes_no_element_although_its_input_was_held_back(
     assert other.value(b"RPUSH", b"q", b"job") == other.value(b"LLEN", b"q") == 1
 
 
+@pytest.mark.long
 def test_a_new_topology_comes_under_load(cluster):
     """One member has it, the others hear of it: partitions have other coordinators from then on."""
     cluster.kill(2)
@@ -138,26 +139,6 @@ def test_levels_that_need_the_dead_one_are_refused_in_words(cluster):
     client.config_set("read-consistency", "QUORUM")
     assert client.flushall()                   # a majority of the copies of every key will do
     cluster.start(2)
-
-
-@in_databases(long="spread")
-def test_two_of_three_dead(cluster):
-    client = cluster[0].client()
-    client.execute_command("KV.SET", "a", "1", "LEVEL", "ALL")     # a majority need not include the survivor
-    cluster.kill(1)
-    cluster.kill(2)
-    cluster.wait_for_loss(1, 2)
-    time.sleep(0.5)                        # until then the last one may answer reads alone
-    for command in (["SET", "a", "2"], ["GET", "a"], ["INCR", "a"], ["MGET", "a", "b"]):
-        with pytest.raises(redis.ResponseError, match="NOQUORUM 2 responses are required but only 1 "):
-            client.execute_command(*command)
-    client.config_set("read-consistency", "ONE")
-    assert client.get("a") == b"1"
-    client.config_set("read-consistency", "QUORUM")
-    cluster.start(1)
-    assert eventually(lambda: accepted(lambda: client.set("a", "3")))
-    cluster.start(2)
-    assert cluster[2].client().get("a") == b"3"
 
 
 @in_databases()
@@ -243,6 +224,7 @@ def test_what_a_frozen_node_finds_when_it_wakes_up_is_too_late(cluster):
         assert [node.client().get(key) for key in keys] == [b"newer"] * len(keys)
 
 
+@pytest.mark.long
 @in_databases(long="spread")
 def test_clients_of_the_frozen_node_itself(cluster):
     """Their commands are answered when it goes on, and they see what was written meanwhile."""

@@ -80,6 +80,7 @@ def test_a_node_does_not_restart_with_a_secret_that_would_cut_it_off(cluster):
     assert "is back" not in done.stdout and not any("starting again" in node.log for node in cluster.nodes)
 
 
+@pytest.mark.long
 def test_the_secret_is_replaced_node_by_node(cluster):
     assert cluster.tool("cluster", "upgrade").returncode == 0
     cluster.use_secrets(NEW_SECRET, old=SECRET)

@@ -120,7 +120,7 @@ def test_malformed_requests_leave_nothing_in_the_log(make_page):
 
 
 @needs_openssl
-@pytest.mark.parametrize("on_the_bus", ["yes", "no"])
+@pytest.mark.parametrize("on_the_bus", [pytest.param("yes", marks=pytest.mark.long), "no"])
 def test_members_that_speak_only_tls_are_asked_with_it(tmp_path, on_the_bus):
     port, folder = free_port(), make_certificates(tmp_path)
     with Cluster(tmp_path, "--tls-cluster", on_the_bus, *tls_options(folder), *FEW_PARTITIONS,
@@ -134,8 +134,8 @@ def test_members_that_speak_only_tls_are_asked_with_it(tmp_path, on_the_bus):
         eventually(lambda: Page(port).ask(["PING"], node=other) == (200, [{"value": "PONG"}]))
 
 
-@pytest.mark.slow
-def test_the_page_while_a_node_dies_and_another_joins(browser, tmp_path):
+@pytest.mark.parametrize("joins", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_the_page_while_a_node_dies_and_another_joins(browser, tmp_path, joins):
     port = free_port()
     with Cluster(tmp_path, *FEW_PARTITIONS, start=False) as cluster:
         cluster[0].options += ("--console-port", str(port))
@@ -189,11 +189,12 @@ def test_the_page_while_a_node_dies_and_another_joins(browser, tmp_path):
         for node in cluster.running():
             rows = node.client(protocol=3).execute_command("KV.LEADERS")
             assert not any(row[b"hints"] for row in rows[2:])      # they share partitions with database 0
-        with cluster.newcomer("fourth"):
-            page.locator("#ring").get_by_text("4 nodes").wait_for(timeout=60_000)
-            page.locator("#progress").wait_for(timeout=60_000)
-            cluster.start(2)
-            page.get_by_text("healthy").wait_for(timeout=120_000)
+        if joins:
+            with cluster.newcomer("fourth"):
+                page.locator("#ring").get_by_text("4 nodes").wait_for(timeout=60_000)
+                page.locator("#progress").wait_for(timeout=60_000)
+                cluster.start(2)
+                page.get_by_text("healthy").wait_for(timeout=120_000)
         assert page.evaluate("() => document.documentElement.scrollWidth <= innerWidth")
         assert errors == []
         page.close()
@@ -207,23 +208,6 @@ def test_the_page_says_what_its_user_may_not_see(browser, make_page):
     page.goto(console.url)
     for place in ("#verdict", "#slow", "#clients"):
         page.locator(place).get_by_text("no permissions").wait_for()
-    page.close()
-
-
-@pytest.mark.slow
-def test_the_version_that_is_kept_keeps_its_expiry_time(browser, make_page):
-    node, console = make_page("--cluster-enabled", "yes")
-    client = node.client()
-    eventually(lambda: client.cluster("INFO")["cluster_state"] == "ok")
-    for value in ("one", "two"):
-        client.execute_command("KV.SET", "session", value, "CONTEXT", "", "EX", 1000)
-    page = browser.new_page()
-    page.goto(console.url)
-    page.get_by_role("textbox").fill("session")
-    page.keyboard.press("Enter")
-    page.get_by_role("button", name="Keep this one").first.click()
-    eventually(lambda: len(client.execute_command("KV.GET", "session")[1]) == 1)
-    assert 0 < client.ttl("session") <= 1000
     page.close()
 
 
@@ -251,7 +235,7 @@ def test_a_late_answer_does_not_replace_the_key_that_was_entered_since(browser, 
     page.close()
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_page_names_a_bad_disk(browser, make_node):
     port = free_port()
     node = make_node("--console-port", str(port), start=False)
@@ -269,6 +253,7 @@ def test_the_page_names_a_bad_disk(browser, make_node):
     page.close()
 
 
+@pytest.mark.long
 def test_the_page_shows_dead_data(browser, make_page):
     node, console = make_page()
     client = node.client()

@@ -69,9 +69,11 @@ def test_the_further_rights_of_the_manual_resolve_a_conflict(cluster, tab):
     ask("ACL SETUSER", "viewer", "+kv.set", "+kv.del", "%W~*")
     tab.locator("article", has_text="milk").get_by_role("button").click()
     eventually(lambda: ask("KV.GET", "conflict")[1] == [b"milk"])
+    assert 0 < ask("TTL", "conflict") <= 9999
     ask("ACL SETUSER", "viewer", "reset", *VIEWER.split()[1:])
 
 
+@pytest.mark.long
 def test_no_table_overflows(cluster, tab):
     def is_filled():
         client.set(LONG, LONG)

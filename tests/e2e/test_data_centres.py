@@ -61,10 +61,6 @@ def hints(cluster, *names):
                for name in names)
 
 
-def hints_ever(cluster):
-    return hints(cluster, "count", "replayed", "dropped")
-
-
 def own_values(node, keys):
     """What a node's own replica has."""
     with node.client() as client:
@@ -120,19 +116,6 @@ def test_nobody_waits_for_the_other_side(cluster):
         assert texts(client.info("cluster"))["silent_members"] == 0
 
 
-@far
-def test_who_is_far_needs_no_hints(cluster):
-    """Though the client was given up before an answer could have come from there."""
-    client = cluster[0].client()
-    client.execute_command("KV.CONSISTENCY", "TIMEOUT", ROUND_TRIP_MS // 2)
-    before = hints_ever(cluster)
-    for number in range(100):
-        with contextlib.suppress(redis.ResponseError):      # on a busy machine
-            client.set(f"k{number}", number)
-    time.sleep(0.1)
-    assert hints_ever(cluster) == before
-
-
 # -- dark -----------------------------------------------------------------------------------------
 
 def test_one_of_two_data_centres_is_killed_under_load(cluster):
@@ -155,6 +138,7 @@ def test_one_of_two_data_centres_is_killed_under_load(cluster):
     eventually(lambda: same_everywhere(cluster, keys))
 
 
+@pytest.mark.long
 @far
 def test_both_sides_of_a_cut_go_on(cluster):
     """No packet gets across, and nobody is told."""

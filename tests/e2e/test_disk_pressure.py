@@ -65,7 +65,8 @@ def test_no_write_is_refused_while_sessions_expire(tmp_path, database, disk_mb, 
         assert not any("the disk is full" in node.log for node in nodes)
 
 
-@pytest.mark.parametrize("database, restarts", [(1, False), pytest.param(0, True, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("database, restarts", [(1, False), (0, True)])
 def test_a_disk_that_is_full_of_expired_values_recovers_by_itself(tmp_path, database, restarts):
     """The sessions must outlast the filling, or the ballast would take the room that they free."""
     def add_session(pipeline, number):
@@ -84,6 +85,7 @@ def test_a_disk_that_is_full_of_expired_values_recovers_by_itself(tmp_path, data
         assert client.get("lasting") == b"value"
 
 
+@pytest.mark.long
 def test_the_error_of_a_full_disk_names_the_absent_node(tmp_path):
     with nodes_on_small_disks(tmp_path, 3) as (nodes, cluster):
         lose_one(cluster, 1)
@@ -119,7 +121,8 @@ def test_a_leader_with_room_gives_its_estimate_for_full_replicas(tmp_path):
         eventually(is_explained)
 
 
-@pytest.mark.parametrize("size", [200, *[pytest.param(size, marks=pytest.mark.long) for size in (25, 500)]])
+@pytest.mark.long
+@pytest.mark.parametrize("size", [25, 200, 500])
 def test_transactions_across_slots_fill_the_disks_and_leave_no_key_held(tmp_path, size):
     def store(count):
         batch = {f"key:{len(keys) + number}": os.urandom(VALUE_BYTES) for number in range(count)}

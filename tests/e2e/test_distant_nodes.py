@@ -12,7 +12,7 @@ from tests.sim.costs.test_timers import session
 
 DCS, ROUND_TRIP_MS = "abc", 300
 missing = why_not()
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(missing is not None, reason=str(missing))]
+pytestmark = [pytest.mark.long, pytest.mark.skipif(missing is not None, reason=str(missing))]
 
 
 @pytest.fixture(scope="module")

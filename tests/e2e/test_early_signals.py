@@ -76,7 +76,7 @@ def test_a_restart_outlasts_the_signals_that_stop_nothing(make_node):
     assert node.process.poll() is None and node.stop() == 0
 
 
-@pytest.mark.parametrize("processes", ["1", "2"])
+@pytest.mark.parametrize("processes", ["1", pytest.param("2", marks=pytest.mark.long)])
 def test_so_does_a_start(tmp_path, processes):
     """The node reads its configuration from a pipe, which shows that its start has begun."""
     os.mkfifo(tmp_path / "conf")

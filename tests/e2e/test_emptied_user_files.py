@@ -104,6 +104,7 @@ def test_acl_load_refuses_an_empty_file_and_takes_one_with_default_alone(tmp_pat
         assert logins(node) == OPEN and not empty_files(node.client())
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", ["conf", "included"])
 @pytest.mark.parametrize("lines", ["requirepass old\n", USERS, "requirepass old\n" + USERS])
 def test_a_configuration_loses_its_lines(tmp_path, name, lines):

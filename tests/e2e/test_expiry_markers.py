@@ -2,6 +2,8 @@
 
 import os
 
+import pytest
+
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted
 from tests.e2e.server import eventually
 
@@ -24,6 +26,7 @@ def write_sessions(client):
             eventually(lambda command=command: accepted(lambda: [client.execute_command(*command)]))
 
 
+@pytest.mark.long
 def test_expired_values_leave_tables_and_hints_unasked(tmp_path):
     with Cluster(tmp_path, *FEW_PARTITIONS, "--read-request-timeout", "60000") as cluster:
         clients = [cluster[0].client(db=database) for database in DATABASES]

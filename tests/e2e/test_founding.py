@@ -170,6 +170,7 @@ def test_a_single_node_becomes_a_cluster(tmp_path, nodes, holder):
         count(cluster[other], 104)
 
 
+@pytest.mark.long
 def test_two_founders_with_data_are_refused_and_stay_as_they_were(tmp_path):
     with Cluster(tmp_path, "--cluster-partitions", "32", nodes=2, start=False) as cluster:
         with alone(cluster[0]) as first, alone(cluster[1]) as second:
@@ -270,6 +271,7 @@ def first_counters(node):
     return eventually(lambda: accepted(lambda: client.mget(COUNTERS)))
 
 
+@pytest.mark.long
 def test_the_first_node_of_a_grown_cluster_never_serves_a_second_one_beside_it(tmp_path):
     options = "--cluster-partitions", "8", "--cluster-node-timeout", "1000"
     with Cluster(tmp_path, *options, nodes=1, start=False) as cluster:
@@ -297,6 +299,7 @@ def test_the_first_node_of_a_grown_cluster_never_serves_a_second_one_beside_it(t
         assert first_counters(first) == [b"100"] * len(COUNTERS)
 
 
+@pytest.mark.long
 def test_founders_that_all_lose_their_disks_do_not_found_a_second_cluster(tmp_path):
     options = "--cluster-partitions", "8", "--cluster-node-timeout", "1000"
     with Cluster(tmp_path, *options, nodes=2) as cluster:

@@ -154,8 +154,8 @@ def restart(nodes, cluster):
 
 
 @pytest.mark.parametrize("count, database, add", [
-    (1, 0, add_string), (3, 1, add_item), *[pytest.param(*case, marks=pytest.mark.long) for case in (
-        (1, 0, add_item), (3, 0, add_string), (3, 0, add_item), (3, 1, add_string))]])
+    (1, 0, add_string), *[pytest.param(*case, marks=pytest.mark.long) for case in (
+        (1, 0, add_item), (3, 0, add_string), (3, 0, add_item), (3, 1, add_string), (3, 1, add_item))]])
 def test_deletes_make_room_again_and_again(tmp_path, count, database, add):
     with nodes_on_small_disks(tmp_path, count) as (nodes, cluster):
         keys = fill_all(nodes, add, database)

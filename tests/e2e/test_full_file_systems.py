@@ -91,7 +91,8 @@ def make_full(node, lack):
 
 
 @pytest.mark.parametrize("kind, user, lack", [
-    ("ext4", 0, take_blocks), ("xfs", 0, take_blocks), ("ext4", 0, take_inodes), ("tmpfs", 0, take_quota),
+    ("ext4", 0, take_blocks), ("ext4", 0, take_inodes), ("tmpfs", 0, take_quota),
+    pytest.param("xfs", 0, take_blocks, marks=pytest.mark.long),
     pytest.param("ext4", NOBODY, take_blocks, marks=pytest.mark.long),
     pytest.param("xfs", NOBODY, take_blocks, marks=pytest.mark.long)])
 def test_all_keys_can_be_deleted_after_other_files_have_filled_the_disk(tmp_path, kind, user, lack):
@@ -110,6 +111,7 @@ def test_all_keys_can_be_deleted_after_other_files_have_filled_the_disk(tmp_path
         assert_writes_resume([node])
 
 
+@pytest.mark.long
 def test_root_uses_the_blocks_that_ext4_keeps_for_it(tmp_path):
     disk = small_disk(tmp_path / "disk", 1, "ext4", format_options=("-m", "30"))
     with disk as folder, Node(folder) as node:

@@ -12,7 +12,6 @@ from tests.e2e.server import Node
 from tests.e2e.test_backup import run
 
 PAIR_BYTES = 600_000
-WAYS = ("RESTORE", "a file", "a backup", "a server", "MIGRATE")
 LIMITS = ("--max-pair-bytes", str(PAIR_BYTES), "--max-expanded-bytes", "1mb", "--max-reply-bytes", "1mb")
 
 
@@ -62,10 +61,8 @@ def holds(client, key, payload):
     return is_same(Value(key, client.dump(key)).decoded(), Value(key, payload).decoded(), 0, lambda: 0)
 
 
-@pytest.mark.parametrize("server, chosen", [
-    ("alone", WAYS), ("standalone", ("RESTORE", "a backup")),
-    *long_cases(("standalone", WAYS), ("spread", WAYS))], indirect=["server"])
-def test_every_way_back(server, tmp_path, chosen):
+@pytest.mark.parametrize("server", ["alone", *long_cases("standalone", "spread")], indirect=True)
+def test_every_way_back(server, tmp_path):
     client = server.client(protocol=2)
     grow_documents(client.execute_command)
     grow_others(client)
@@ -74,17 +71,16 @@ def test_every_way_back(server, tmp_path, chosen):
     run("export", tmp_path / "all.rdb", "--from", url(server))
     (tmp_path / "other").mkdir()
     with Node(tmp_path / "other", *LIMITS) as other:
-        if "a server" in chosen:
-            run("import", url(server), "--to", url(other))
+        run("import", url(server), "--to", url(other))
         ways = {
             "RESTORE": lambda: [client.restore(key, 0, payload) for key, payload in payloads.items()],
             "a file": lambda: run("import", tmp_path / "all.rdb", "--to", url(server)),
             "a backup": lambda: run("restore", tmp_path / "backups", "--to", url(server)),
             "a server": lambda: run("import", url(other), "--to", url(server)),
             "MIGRATE": lambda: other.client().migrate("127.0.0.1", server.port, list(payloads), 0, 60_000)}
-        for name in chosen:
+        for name, way in ways.items():
             client.flushall()
-            ways[name]()
+            way()
             assert not [key for key, payload in payloads.items() if not holds(client, key, payload)], name
     for key, payload in payloads.items():
         assert client.copy(key, key, destination_db=1) and holds(server.client(db=1), key, payload), key

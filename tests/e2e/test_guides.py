@@ -148,6 +148,7 @@ def test_security(guide, produce, standalone):
         client.auth("first-password", "shop")
 
 
+@pytest.mark.long
 def test_operate(guide, produce):
     cluster = produce(*FEW_PARTITIONS)
     cluster.client().set("kept", "1")

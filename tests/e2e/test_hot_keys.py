@@ -220,6 +220,7 @@ def test_top_shows_the_keys_of_other_nodes(three):
         eventually(lambda: (r"<img src=x>\xff\x1b[2J\n", 2) in shown())
 
 
+@pytest.mark.long
 def test_the_console_while_a_node_is_down(three, browser):
     client = three[1].client()
     client.set("large", "x" * 10_000)

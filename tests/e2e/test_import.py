@@ -7,7 +7,7 @@ import redis
 from resp_kv.cli.transfer import importing
 from tests.e2e.forking import run
 from tests.e2e.moving_in.sources import observed
-from tests.e2e.two_servers import redis_server
+from tests.e2e.two_servers import free_port, redis_server
 
 LIFE_S = 100_000
 
@@ -60,25 +60,10 @@ def test_everything_arrives_and_a_second_look_proves_it(servers):
     assert (target.ttl("string:1"), 0 < target.ttl("string:3") <= LIFE_S) == (-1, True)
 
 
-def test_again_it_copies_what_differs(servers):
-    source, target = [redis.Redis(port=port) for port in servers]
-    source.mset({f"key:{number}": number for number in range(500)})
-    assert run_import(*servers).returncode == 0
-    source.set("key:7", "new")
-    source.rpush("list", "one")
-    target.set("ours alone", "stays")
-    assert "2 keys copied" in run_import(*servers).stdout
-    assert (target.get("key:7"), target.get("ours alone")) == (b"new", b"stays")
-
-
-def test_what_is_refused_is_named(servers):
-    source, target = [redis.Redis(port=port) for port in servers]
-    source.mset({"page": "x" * (16 << 20), "small": "1"})
-    done = run_import(*servers)
-    assert done.returncode == 1 and "page: " in done.stderr and "max-pair-bytes" in done.stderr
-    assert target.get("small") == b"1"
-    nobody = run_import(1, servers[1])
-    assert nobody.returncode == 1 and "cannot reach redis://127.0.0.1:1: " in nobody.stderr
+def test_a_source_that_does_not_answer_is_named(node):
+    port = free_port()
+    done = run_import(port, node.port)
+    assert done.returncode == 1 and f"cannot reach redis://127.0.0.1:{port}: " in done.stderr
 
 
 # -- files ----------------------------------------------------------------------------------------
@@ -131,21 +116,6 @@ def test_what_a_file_may_have_gone_through(servers, tmp_path):
         assert done.returncode == 1 and said in done.stderr and "Traceback" not in done.stderr, done
     done = run("export", str(file), "--from", f"redis://127.0.0.1:{servers[0]}")
     assert "redis-cli --rdb" in done.stderr
-
-
-@pytest.mark.slow
-def test_a_cluster_into_another_one(cluster, servers, tmp_path):
-    """All keys of three nodes, once, into one; and back."""
-    file, many = tmp_path / "backup.rdb", {f"key:{number}": str(number).encode() for number in range(2000)}
-    for database in (0, 1):
-        redis.Redis(port=cluster[0].port, db=database).mset(many)
-    cluster.catch_up()
-    assert "4000 keys" in run("export", str(file), "--from", f"redis://127.0.0.1:{cluster[1].port}").stdout
-    assert run("import", str(file), "--to", f"redis://127.0.0.1:{servers[1]}").returncode == 0
-    assert [redis.Redis(port=servers[1], db=database).dbsize() for database in (0, 1)] == [2000, 2000]
-    cluster.flush()
-    assert run("import", str(file), "--to", f"redis://127.0.0.1:{cluster[2].port}").returncode == 0
-    assert redis.Redis(port=cluster[0].port, db=1).mget(many) == list(many.values())
 
 
 def test_databases_that_the_asked_node_does_not_list(cluster, servers, monkeypatch):

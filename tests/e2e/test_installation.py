@@ -41,7 +41,7 @@ def use_everything(client, metrics_port, console_port):
     assert page.ask(["PING"])[0] == 200
 
 
-@pytest.mark.parametrize("is_cluster", ["no", "yes"])
+@pytest.mark.parametrize("is_cluster", [pytest.param("no", marks=pytest.mark.long), "yes"])
 def test_a_running_node_reads_nothing_of_its_installation(tmp_path, monkeypatch, is_cluster):
     monkeypatch.setattr(Node, "module", "tests.e2e.watched_server")
     metrics_port, console_port = free_port(), free_port()
@@ -55,10 +55,14 @@ def test_a_running_node_reads_nothing_of_its_installation(tmp_path, monkeypatch,
         assert [line for line in node.log.removeprefix(started).splitlines() if MARK in line] == []
 
 
+def executed(path):
+    return re.sub(r"(?m)^if TYPE_CHECKING:\n(?: .*\n)+", "", path.read_text())
+
+
 def test_no_other_module_of_a_node_imports_inside_a_function():
     paths = [path for package in ("engine", "cluster", "resp_kv") for path in (ROOT / package).rglob("*.p*")
              if path.suffix in (".py", ".pyx", ".pxd")]
     found = {path.relative_to(ROOT).as_posix() for path in paths
-             if re.search(r"^ +(from [\w.]+ import |import [\w.]+( +#|$))", path.read_text(), re.MULTILINE)}
+             if re.search(r"^ +(from [\w.]+ import |import [\w.]+( +#|$))", executed(path), re.MULTILINE)}
     tools = ("resp_kv/cli/", "resp_kv/autoscale/", "resp_kv/client/")
     assert {name for name in found - IMPORTING_LATE if not name.startswith(tools)} == set()

@@ -80,6 +80,7 @@ def test_replication_hints_and_a_restart(three):
     assert damaged_when_alone(three, 2) == []
 
 
+@pytest.mark.long
 def test_anti_entropy_refills_a_lost_disk(three):
     fill(three[1].client())
     three.catch_up()
@@ -91,6 +92,7 @@ def test_anti_entropy_refills_a_lost_disk(three):
     assert damaged_when_alone(three, 2) == []
 
 
+@pytest.mark.long
 def test_read_repair(three):
     for client in three.clients():
         client.config_set("hint-bytes-max", "1mb")
@@ -104,6 +106,7 @@ def test_read_repair(three):
     assert "string" not in damaged_when_alone(three, 2)
 
 
+@pytest.mark.long
 def test_a_move_to_a_new_node(tmp_path):
     with Cluster(tmp_path, *OPTIONS, "--replication-factor", "1", nodes=1) as cluster:
         fill(cluster[0].client())

@@ -110,6 +110,7 @@ def test_two_million_pairs_of_1000_bytes(make_node):
     assert measured["open s"] < 60
 
 
+@pytest.mark.long
 @pytest.mark.timeout(900)
 def test_a_restart_reads_the_unflushed_log_and_not_the_data(make_node):
     """Ten times the data and no more log: the start replays as little as before."""

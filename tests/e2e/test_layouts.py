@@ -74,6 +74,7 @@ def test_a_standby_never_acts_alone_and_catches_up():
             assert sites.client(sites.nodes_of("b")[0], "LOCAL_ONE").get("missed") == b"v"
 
 
+@pytest.mark.long
 def test_active_sites_share_their_jobs_and_count_alone():
     with started(RUN, "active sites") as sites:
         workers = workers_of(sites, "active sites", "ab")

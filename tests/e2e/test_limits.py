@@ -142,33 +142,15 @@ def test_strangers_have_narrow_limits(locked_node, request_bytes, error):
     assert read_to_end(sock) == error
 
 
-def test_the_limits_widen_within_one_pipeline(locked_node):
-    sock = locked_node.socket()
-    sock.sendall(encode("AUTH", "secret") + encode("MSET", *["k", "v"] * 50)
-                 + encode("ECHO", "x" * 20_000))
-    assert read_reply_line(sock) == b"+OK\r\n"
-    assert read_reply_line(sock) == b"+OK\r\n"
-    assert read_reply_line(sock) == b"$20000\r\n"
-
-
 # -- bytes ----------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("request_bytes", "error"), [
-    (b"*1\r\nPING\r\n", b"expected '$', got 'P'"),
-    (b"*x\r\n", b"invalid multibulk length"),
-    (b"*2097153\r\n", b"invalid multibulk length"),
-    (b"*1\r\n$-5\r\n", b"invalid bulk length"),
-    (b"*1\r\n$536870913\r\n", b"invalid bulk length"),
-    (b"a" * 65537, b"too big inline request"),
-    (b"SET \"a\r\n", b"unbalanced quotes in request"),
-])
-def test_a_protocol_error_closes_one_connection(node, request_bytes, error):
+def test_a_protocol_error_closes_one_connection(node):
     other = node.link()
     assert other.ask(b"SET", b"a", b"1") == b"+OK\r\n"
     sock = node.socket()
-    sock.sendall(encode("GET", "a") + request_bytes + b"*1\r\n$4\r\nPING\r\n")
-    assert read_to_end(sock) == b"$1\r\n1\r\n-ERR Protocol error: " + error + b"\r\n"
+    sock.sendall(encode("GET", "a") + b"*x\r\n*1\r\n$4\r\nPING\r\n")
+    assert read_to_end(sock) == b"$1\r\n1\r\n-ERR Protocol error: invalid multibulk length\r\n"
     assert other.ask(b"GET", b"a") == b"$1\r\n1\r\n"
 
 

@@ -92,6 +92,7 @@ def test_import_copies_between_a_whole_and_a_spread_database(cluster):
     assert redis.from_url(url_of(cluster, 4)).dbsize() == 50
 
 
+@pytest.mark.long
 def test_data_is_there_after_a_stop_of_all(cluster):
     assert cluster.client(1).set("a", "1")
     cluster.runs[-1].send_signal(signal.SIGINT)
@@ -100,6 +101,7 @@ def test_data_is_there_after_a_stop_of_all(cluster):
     assert [cluster.client(number).get("a") for number in cluster.numbers] == [b"1"] * 3
 
 
+@pytest.mark.long
 def test_one_dies_comes_back_and_all_stop(cluster):
     first = cluster.runs[-1]
     assert cluster.client(1).set("before", "1")

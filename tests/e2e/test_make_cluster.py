@@ -14,7 +14,7 @@ pytestmark = pytest.mark.slow
 PONG = 200, [{"value": "PONG"}]
 
 
-@pytest.mark.parametrize("options", [(), ("--standalone",)])
+@pytest.mark.parametrize("options", [(), pytest.param(("--standalone",), marks=pytest.mark.long)])
 def test_each_change_of_a_user_outlasts_the_only_node(tmp_path, options):
     with MakeCluster(tmp_path, *options, nodes=1) as cluster:
         ask = cluster.client(1).execute_command
@@ -32,6 +32,7 @@ def test_each_change_of_a_user_outlasts_the_only_node(tmp_path, options):
         assert "no effect" not in cluster.log(1)
 
 
+@pytest.mark.long
 def test_the_settings_of_a_folder_win_and_are_remembered(tmp_path):
     def shared_users():
         return cluster.client(1, password="word").info("cluster")["shared_users"]

@@ -3,6 +3,8 @@
 import random
 import shutil
 
+import pytest
+
 from cluster.placement.keys import HINTS_FIRST
 from engine import Engine
 from engine.errors import NeedsDisk
@@ -12,9 +14,9 @@ from tests.e2e.dumps.fetching import dump, parsed
 from tests.e2e.server import eventually
 from tests.e2e.test_backup import pass_time, run
 from tests.e2e.test_backup_periods import at
-from tests.e2e.test_expiry_markers import DATABASES
 from tests.e2e.test_table_transfer import await_refill, ingested
 
+DATABASES = 0, 1                           # a spread and a whole one
 VALUE_BYTES, HOUR_S = 300_000, 3600        # one value is worth a table
 MARGIN_MS = 2500                           # so long after the deadline, the first flush usually shrinks
 
@@ -67,6 +69,7 @@ def has_shrunk(member):
     return are_markers(expired_records(copy))
 
 
+@pytest.mark.long
 def test_dumps_backups_salvage_and_refills(node, tmp_path):
     persisted, expired, backups = values_named(b"kept"), values_named(b"expired"), tmp_path / "backups"
     unhinted = values_named(b"unhinted")       # hints may bring all other values before any table does

@@ -75,6 +75,7 @@ def test_a_node_works_with_little_address_space(make_node, kind):
     assert node.stop() == 0 and "Traceback" not in node.log
 
 
+@pytest.mark.long
 def test_a_start_after_a_crash_keeps_to_a_lower_limit(make_node):
     node = make_node()
     write(node.client(), 120)
@@ -84,6 +85,7 @@ def test_a_start_after_a_crash_keeps_to_a_lower_limit(make_node):
     read(node.client(), 120)
 
 
+@pytest.mark.long
 def test_processes_divide_maxmemory(tmp_path):
     with new_pair(tmp_path, "--maxmemory", "512mb") as node:
         info = node.client().info("memory")

@@ -125,6 +125,7 @@ def test_one_of_three_is_cut_off_under_load(strict, how):
     assert_unharmed(strict, load)
 
 
+@pytest.mark.long
 @in_databases(long="whole")
 def test_packets_of_one_direction_between_two_vanish(strict):
     """Both reach the third, so nobody is down, and yet two cannot work with each other."""
@@ -194,6 +195,7 @@ def test_at_level_one_a_minority_takes_writes_and_hands_them_over(sloppy):
     same_everywhere(sloppy, values | {b"common": b"inside"})  # the later one
 
 
+@pytest.mark.long
 @in_databases(long="whole")
 def test_a_delete_on_one_side_stays(sloppy):
     inside, outside = sloppy[2].client(), sloppy[0].client()

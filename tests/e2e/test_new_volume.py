@@ -63,6 +63,7 @@ def test_restore_also_after_a_failure(source, volume, tmp_path):
     assert "is not empty" in run("restore", backups, volume).stderr
 
 
+@pytest.mark.long
 def test_salvage_into_it_and_out_of_it(source, volume, tmp_path):
     source.stop()
     succeed("check", source.data, "--salvage", volume)
@@ -72,6 +73,7 @@ def test_salvage_into_it_and_out_of_it(source, volume, tmp_path):
     assert "lost+found" not in os.listdir(tmp_path / "copy")
 
 
+@pytest.mark.long
 def test_backups_and_scratch_space(source, volume):
     for _ in range(2):
         succeed("backup", volume, "--at", f"127.0.0.1:{source.port}", "--keep", 1)

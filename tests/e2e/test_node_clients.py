@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.certificates import needs_openssl
-from tests.e2e.conftest import tool
+from tests.e2e.conftest import long_cases, tool
 
 FOLDER = Path(__file__).parent / "node"
 
@@ -48,6 +48,8 @@ def test_cluster_client(node_js, cluster_node, scenario):
     run(node_js, scenario, cluster_node.port)
 
 
+@pytest.mark.parametrize("doors", [*long_cases("one node", "three nodes"), "a node dies midway"],
+                         indirect=True)
 def test_bullmq(node_js, doors):
     if not (FOLDER / "node_modules" / "bullmq").is_dir():
         pytest.skip("BullMQ is not installed (npm install --prefix tests/e2e/node)")

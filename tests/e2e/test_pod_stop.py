@@ -109,6 +109,7 @@ def test_two_pods_wait_for_one_that_is_down_and_then_for_each_other(tmp_path, st
         assert second.end()[0] == 0
 
 
+@pytest.mark.long
 @needs_openssl
 def test_each_way_in_which_the_wait_ends_although_a_node_is_down(tmp_path, stop, monkeypatch):
     monkeypatch.setenv("REDISCLI_AUTH", PASSWORD)

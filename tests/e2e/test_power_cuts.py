@@ -10,6 +10,7 @@ from resp_kv.shell.storage.own_files import UNSYNCED_FILE
 from tests.e2e import forking
 from tests.e2e.bad_disk import BadDisk
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted, reached_by, texts
+from tests.e2e.conftest import long_cases
 from tests.e2e.damage.rig import await_mending, scrub_now, settle
 from tests.e2e.power_cut import PowerCut, reboot
 from tests.e2e.server import eventually
@@ -72,6 +73,7 @@ def test_no_lock_is_granted_twice_after_the_leader_has_lost_power(cluster):
     assert [take_locks(cluster[0], database) for database in databases] == [0, 0]
 
 
+@pytest.mark.long
 def test_the_others_wait_for_the_node_that_knows_until_an_operator_gives_it_up(cluster):
     _, whole = lose_locks(cluster)
     cluster.kill(2)
@@ -97,6 +99,7 @@ def test_the_others_wait_for_the_node_that_knows_until_an_operator_gives_it_up(c
     assert take_locks(cluster[2], whole) == 0
 
 
+@pytest.mark.long
 def test_removing_the_node_that_knows_lets_the_others_go_on(cluster):
     name = cluster[2].client().cluster("MYID")
     _, whole = lose_locks(cluster)
@@ -122,6 +125,7 @@ def test_all_replicas_merge_after_all_have_lost_power(cluster):
         eventually(lambda node=node: has_caught_up(node))
 
 
+@pytest.mark.long
 def test_suspect_nodes_and_a_damaged_one_do_not_wait_for_each_other(cluster):
     """The lost block spans partitions without any key, so the others have no records to show for those."""
     values = {f"{{{tag}}}{number}": b"%d" % number * 100 for tag in "ab" for number in range(300)}
@@ -145,6 +149,7 @@ def test_suspect_nodes_and_a_damaged_one_do_not_wait_for_each_other(cluster):
         assert node.client().mget(values) == list(values.values())
 
 
+@pytest.mark.long
 def test_a_salvaged_member_is_suspect(cluster):
     take_locks(cluster[0], 0)
     node, salvaged = cluster[0], cluster[0].folder / "salvaged"
@@ -174,7 +179,7 @@ def test_a_stop_that_cannot_write_its_table_has_lost_nothing(cluster):
     assert SUSPECT not in cluster[0].log
 
 
-@pytest.mark.parametrize("ending", ["kill", "stop and reboot", "always", "always from now on"])
+@pytest.mark.parametrize("ending", ["kill", "always from now on", *long_cases("stop and reboot", "always")])
 def test_a_node_that_has_lost_nothing_makes_a_majority_at_once(cluster, ending):
     whole = cluster.whole_database_of(0)
     if ending == "always":
@@ -196,6 +201,7 @@ def test_a_node_that_has_lost_nothing_makes_a_majority_at_once(cluster, ending):
     assert take_locks(cluster[0], whole) == 0 and SUSPECT not in cluster[0].log
 
 
+@pytest.mark.long
 def test_leaving_appendfsync_always_counts_at_once(tmp_path):
     with Cluster(tmp_path, *FEW_PARTITIONS, "--appendfsync", "always") as cluster:
         cluster[0].client().config_set("appendfsync", "everysec")
@@ -204,7 +210,7 @@ def test_leaving_appendfsync_always_counts_at_once(tmp_path):
         assert SUSPECT in cluster[0].log
 
 
-@pytest.mark.parametrize("ending", ["kill", "stop"])
+@pytest.mark.parametrize("ending", [*long_cases("kill"), "stop"])
 def test_the_start_after_a_failed_fsync_is_suspect(cluster, ending):
     disk = BadDisk(cluster[0].data)
     assert cluster[0].stop() == 0

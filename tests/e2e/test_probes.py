@@ -102,6 +102,7 @@ def test_a_node_is_healthy_during_a_compiled_command(make_node):
     assert not is_answered(sock)
 
 
+@pytest.mark.long
 def test_a_leader_is_healthy_during_the_script_of_any_node(cluster):
     for number, node in enumerate(cluster.nodes):
         node.client().config_set("busy-reply-threshold", 100)
@@ -115,7 +116,7 @@ def test_a_leader_is_healthy_during_the_script_of_any_node(cluster):
         eventually(lambda node=node: node.link().ask(b"SCRIPT", b"KILL") == b"+OK\r\n")
 
 
-@pytest.mark.parametrize("how", ["sleep", "spin"])
+@pytest.mark.parametrize("how", ["sleep", pytest.param("spin", marks=pytest.mark.long)])
 def test_a_loop_that_hangs_outside_a_command_is_not_healthy(tmp_path, monkeypatch, how):
     monkeypatch.setattr(Node, "module", "tests.e2e.hanging_server")
     with with_probes(Node(tmp_path, "--cluster-enabled", "yes")) as node:
@@ -161,6 +162,7 @@ def test_a_node_is_not_ready_while_it_refills_unless_it_only_waits(cluster):
     wait_until_ready(*cluster.nodes)
 
 
+@pytest.mark.long
 def test_a_node_that_returns_is_ready_when_it_has_what_it_missed(cluster):
     cluster.kill(2)
     cluster.wait_for_loss(2)
@@ -170,6 +172,7 @@ def test_a_node_that_returns_is_ready_when_it_has_what_it_missed(cluster):
     assert cluster[2].client().info("everything")["partitions_behind"] == 0
 
 
+@pytest.mark.long
 def test_moves_keep_only_a_newcomer_from_being_ready(cluster):
     """When a node leaves, all others receive its partitions, and a Service must not lose them all."""
     wait_until_ready(*cluster.nodes)

@@ -108,6 +108,7 @@ def answers(port):
         return redis.Redis(port=port, socket_timeout=60, retry=None).ping()
 
 
+@pytest.mark.long
 def test_a_node_with_data_gets_company(tmp_path):
     with contextlib.ExitStack() as stack:
         node = stack.push(new_pair(tmp_path))
@@ -122,6 +123,7 @@ def test_a_node_with_data_gets_company(tmp_path):
             assert client.lrange("list", 0, -1) == [b"%d" % number for number in range(10)]
 
 
+@pytest.mark.long
 def test_one_leaves_and_another_machine_comes(pair, tmp_path):
     last = redis.Redis(port=pair.port + 2)
     [client] = [each for pid, each in processes(pair).items() if pid != process_of(last)]

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
+from tests.e2e.conftest import long_cases
 from tests.e2e.process_group import BOB, NOT_CONFIRMED, Group
 from tests.e2e.server import eventually
 
@@ -106,8 +107,7 @@ def test_a_dead_process_does_not_fail_a_change(group):
 
 
 @pytest.mark.parametrize("sharing, has_aclfile", [
-    ("yes", False), ("yes", True),
-    pytest.param("standalone", True, marks=pytest.mark.long)])
+    ("yes", True), *long_cases(("yes", False), ("standalone", True))])
 def test_revoked_logins_stay_revoked_until_the_server_forgets_them(tmp_path, sharing, has_aclfile):
     users = [BOB, "user eve on >pw +@all"]
     (tmp_path / "users.acl").write_text("\n".join(users))

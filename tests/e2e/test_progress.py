@@ -9,6 +9,7 @@ import pytest
 from typer.testing import CliRunner
 
 from resp_kv.cli.running import status, topology
+from tests.e2e import forking
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import free_port
@@ -36,6 +37,9 @@ def test_a_refill_shows_its_bytes_rate_and_time_left(tmp_path):
 
         line = eventually(line_with_time_left, 120)
         client.config_set("repair-rate-limit", "1kb")
+        assert "repair-rate-limit is 102400 bytes a second" in cluster[2].log
+        advice = f"recommended: on 127.0.0.1:{cluster[2].port}, repair-rate-limit is 1024"
+        assert advice in forking.run("doctor", "--at", f"127.0.0.1:{cluster[2].port}").stdout
         assert (line["port"], line["reason"]) == (cluster[2].port, "refill")
         assert line["total_bytes"] == pytest.approx(KEYS * VALUE_BYTES, rel=0.5)
         said = re.compile(f"127.0.0.1:{cluster[2].port}{FIGURES}")

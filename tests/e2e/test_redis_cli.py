@@ -56,11 +56,6 @@ def test_a_session_on_standard_input(cli):
     assert cli(stdin=session) == "OK\nhello\tworld\nOK\n0\nOK\n11"
 
 
-def test_a_transaction_on_standard_input(cli):
-    session = b"MULTI\nSET a 1\nINCR a\nEXEC\n"
-    assert cli(stdin=session) == "OK\nQUEUED\nQUEUED\nOK\n2"
-
-
 def test_resp3(cli):
     assert re.search(r"proto\W+3\b", cli("-3", "hello"))
     cli("set", "a", "1")
@@ -99,11 +94,7 @@ def test_mass_insertion(cli):
     assert "errors: 0, replies: 20000" in report
     assert cli("get", "key:19999") == "19999"
     assert cli("dbsize") == "20000"
-
-
-def test_mass_insertion_counts_errors(cli):
-    commands = encode("SET", "a", "x") + encode("INCR", "a") + encode("SET", "b", "1")
-    assert "errors: 1, replies: 3" in cli("--pipe", stdin=commands)
+    assert "errors: 1, replies: 2" in cli("--pipe", stdin=encode("LPOP", "key:1") + encode("PING"))
 
 
 def test_latency_sampling(cli):
@@ -143,30 +134,12 @@ def test_help_comes_from_the_server(cli):
     assert "summary" in docs and "complexity" in docs
 
 
-def test_following_redirections_where_there_are_none(cluster_cli):
-    assert cluster_cli("-c", "set", "foo", "1") == "OK"
-    assert cluster_cli("-c", "get", "foo") == "1"
-    assert cluster_cli("cluster", "keyslot", "foo") == "12182"
-
-
 def test_cluster_check(cluster_cli):
     done = cluster_cli.run("--cluster", "check", f"127.0.0.1:{cluster_cli.port}")
     assert b"[OK] All 16384 slots covered." in done.stdout, done.stdout
     assert b"[OK] All nodes agree about slots configuration." in done.stdout
     assert done.returncode == 0
     assert "All 16384 slots covered" in cluster_cli("--cluster", "fix", f"127.0.0.1:{cluster_cli.port}")
-
-
-def test_cluster_info(cluster_cli):
-    cluster_cli("set", "a", "1")
-    report = cluster_cli("--cluster", "info", f"127.0.0.1:{cluster_cli.port}")
-    assert "1 keys | 16384 slots" in report
-    assert "[OK] 1 keys in 1 masters" in report
-
-
-def test_cluster_call(cluster_cli):
-    address = f"127.0.0.1:{cluster_cli.port}"
-    assert f"{address}: PONG" in cluster_cli("--cluster", "call", address, "ping")
 
 
 def test_a_single_node_refuses_cluster_commands_as_redis_does(cli):

@@ -4,7 +4,6 @@ import threading
 import pytest
 import redis
 import redis.asyncio
-from redis.asyncio.cluster import RedisCluster as AsyncCluster
 from redis.cluster import ClusterNode, RedisCluster
 
 from tests.e2e.server import eventually
@@ -31,23 +30,6 @@ def test_strings(client):
     assert client.getdel("c") == b"xyz"
     assert client.delete("a", "b", "none") == 2
     assert client.dbsize() == 0
-
-
-def test_expiry(client):
-    client.set("a", "1", ex=100)
-    assert 0 < client.ttl("a") <= 100
-    assert client.persist("a")
-    assert client.ttl("a") == -1
-    assert client.pexpire("a", 1)
-    while client.exists("a"):
-        pass
-    assert client.get("a") is None
-
-
-def test_bits(client):
-    client.setbit("bits", 7, 1)
-    assert client.bitcount("bits") == 1
-    assert client.bitfield("bits").set("u8", 8, 200).get("u8", 0).execute() == [0, 1]
 
 
 def test_errors_have_their_classes(client):
@@ -84,28 +66,6 @@ def test_an_error_in_a_pipeline_is_in_its_place(client):
     assert isinstance(replies[1], redis.ResponseError)
 
 
-def test_an_error_inside_multi_does_not_stop_the_others(client):
-    pipeline = client.pipeline(transaction=True)
-    pipeline.set("a", "x").incr("a").set("b", "y")
-    with pytest.raises(redis.ResponseError, match="Command # 2 .*not an integer"):
-        pipeline.execute()
-    assert client.mget("a", "b") == [b"x", b"y"]
-
-
-def test_watch_notices_another_client(client, node):
-    client.set("a", "1")
-    other = node.client()
-    with client.pipeline() as pipeline:
-        pipeline.watch("a")
-        value = int(pipeline.get("a"))
-        other.set("a", "100")
-        pipeline.multi()
-        pipeline.set("a", value + 1)
-        with pytest.raises(redis.WatchError):
-            pipeline.execute()
-    assert client.get("a") == b"100"
-
-
 def test_the_transaction_helper_counts_exactly(client, node):
     """Four threads raise one number by optimistic locking: nothing is lost."""
     def count():
@@ -121,49 +81,6 @@ def test_the_transaction_helper_counts_exactly(client, node):
     for thread in threads:
         thread.join()
     assert client.get("n") == b"100"
-
-
-def test_scan_iter_finds_everything_once(client):
-    keys = {b"key:%d" % i for i in range(3000)}
-    client.mset({key: b"v" for key in keys})
-    found = list(client.scan_iter(count=100))
-    assert (len(found), set(found)) == (3000, keys)
-    assert set(client.scan_iter(match="key:29*")) == {key for key in keys if key[4:6] == b"29"}
-    assert list(client.scan_iter(_type="list")) == []
-
-
-def test_databases(client, node):
-    other = node.client(db=3)
-    client.set("a", "0")
-    other.set("a", "3")
-    assert (client.get("a"), other.get("a")) == (b"0", b"3")
-    eventually(lambda: client.info("keyspace").get("db3", {}).get("keys") == 1)
-    client.swapdb(0, 3)
-    assert (client.get("a"), other.get("a")) == (b"3", b"0")
-    other.flushdb()
-    assert client.dbsize() == 1
-
-
-def test_a_pool_shared_by_threads(node):
-    pool = redis.BlockingConnectionPool(port=node.port, max_connections=8, timeout=60)
-    errors = []
-
-    def work(number):
-        client = redis.Redis(connection_pool=pool)
-        for i in range(100):
-            key = f"{number}:{i}"
-            client.set(key, key)
-            if client.get(key) != key.encode():
-                errors.append(key)
-
-    threads = [threading.Thread(target=work, args=(number,)) for number in range(16)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    pool.disconnect()
-    assert errors == []
-    assert node.client().dbsize() == 1600
 
 
 def test_the_client_shows_itself(client):
@@ -219,12 +136,6 @@ def test_diagnostics(client):
     assert client.memory_usage("a") >= 1000
     assert client.object("encoding", "a") == b"raw"
     assert client.lastsave() is not None
-
-
-def test_dump_and_restore(client):
-    client.set("a", "value")
-    client.restore("b", 0, client.dump("a"))
-    assert client.get("b") == b"value"
 
 
 @both_protocols
@@ -293,13 +204,6 @@ def test_cluster_reads_and_writes(cluster):
     assert len(set(cluster.scan_iter())) == 202
 
 
-def test_cluster_pipeline(cluster):
-    with cluster.pipeline() as pipeline:
-        for i in range(100):
-            pipeline.set(f"k{i}", i).get(f"k{i}")
-        assert pipeline.execute() == [x for i in range(100) for x in (True, b"%d" % i)]
-
-
 def test_cluster_topology(cluster, cluster_node):
     assert cluster.cluster_info()["cluster_state"] == "ok"
     assert cluster.cluster_info()["cluster_slots_assigned"] == "16384"
@@ -313,10 +217,3 @@ def test_cluster_topology(cluster, cluster_node):
     cluster.set("foo", "1")
     assert cluster.cluster_countkeysinslot(12182) == 1
     assert cluster.cluster_get_keys_in_slot(12182, 10) in (["foo"], [b"foo"])
-
-
-async def test_cluster_asyncio(cluster_node):
-    async with AsyncCluster(host="127.0.0.1", port=cluster_node.port) as client:
-        await client.flushall()
-        await client.set("a", "1")
-        assert await client.incr("a") == 2

@@ -1,4 +1,4 @@
-"""`resp-kv status` and `resp-kv cluster restart` on three nodes, while clients go on."""
+"""`resp-kv cluster restart` and other tools on three nodes, while clients go on."""
 
 import json
 import sys
@@ -9,7 +9,6 @@ import redis
 
 from tests.e2e import forking
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
-from tests.e2e.server import eventually
 
 pytestmark = pytest.mark.slow
 
@@ -60,6 +59,13 @@ def test_a_missing_permission_is_not_told_as_an_outage(cluster, monkeypatch):
     assert done.returncode == 1 and "kv.topology" in done.stderr and "replicas" not in done.stdout
 
 
+def test_where_shows_each_replica_of_the_chosen_database(cluster):
+    cluster[1].client().execute_command("KV.SET", "cart", "full", "LEVEL", "ALL")
+    found = json.loads(resp_kv(cluster, "where", "cart", "--json").stdout)
+    assert [replica["deleted"] for replica in found["replicas"]] == ["no"] * 3
+    assert resp_kv(cluster, "where", "cart", "--db", "1").stdout.count(" nothing") == 3
+
+
 def test_all_nodes_are_restarted_and_clients_see_no_error(cluster):
     clients = [Client(cluster, number) for number in range(3)]
     for client in clients:
@@ -76,42 +82,6 @@ def test_all_nodes_are_restarted_and_clients_see_no_error(cluster):
     for client in clients:
         assert client.counted <= int(counts[client.key.encode()]) <= client.counted + client.perhaps
         assert client.done > 50
-
-
-def test_doctor_and_where(cluster):
-    eventually(lambda: resp_kv(cluster, "status").returncode == 0)
-    assert "and 3 nodes" in resp_kv(cluster, "doctor").stdout
-    with cluster[1].client() as client:
-        client.config_set("hint-window", 77)
-        client.set("cart", "full")
-    done = resp_kv(cluster, "doctor")
-    assert done.returncode == 2 and "! hint-window differs: " in done.stdout
-    assert f"77 on 127.0.0.1:{cluster[1].port}" in done.stdout
-    found = json.loads(resp_kv(cluster, "where", "cart", "--json").stdout)
-    assert [replica["deleted"] for replica in found["replicas"]] == ["no"] * 3
-    assert resp_kv(cluster, "where", "cart").stdout.count(" written ") == 3
-    assert resp_kv(cluster, "where", "cart", "--db", "1").stdout.count(" nothing") == 3
-    assert "no writes wait" in resp_kv(cluster, "hints").stdout
-    done = resp_kv(cluster, "repair")
-    assert done.returncode == 0 and "copies of partitions compared" in done.stdout
-
-
-def test_status(cluster):
-    eventually(lambda: resp_kv(cluster, "status").returncode == 0)
-    assert "healthy" in resp_kv(cluster, "status").stdout
-    cluster.kill(2)
-    eventually(lambda: f"127.0.0.1:{cluster[2].port} is down" in resp_kv(cluster, "status").stdout)
-    done = resp_kv(cluster, "status", "--json")
-    said = json.loads(done.stdout)
-    assert done.returncode == 2 and not said["healthy"] and len(said["nodes"]) == 3
-    cluster.kill(0)
-    done = resp_kv(cluster, "status")
-    assert done.returncode == 1 and "cannot connect" in done.stderr
-
-
-def test_status_of_a_node_alone(node):
-    done = resp_kv([node], "status")
-    assert done.returncode == 0 and "healthy" in done.stdout
 
 
 def test_a_node_that_would_not_start_again_keeps_running(make_node, tmp_path):

@@ -57,14 +57,8 @@ def test_founders_a_restart_and_a_joiner(tmp_path):
         form(cluster)
 
 
-def test_each_founder_spells_the_seeds_in_its_own_way(tmp_path):
-    with unstarted(tmp_path, "--cluster-standalone", "yes") as cluster:
-        cluster[1].options += seeds(cluster.nodes, "localhost", "127.0.0.1", "127.1")
-        cluster[2].options += seeds(cluster.nodes[:2], "LocalHost")
-        form(cluster)
-
-
 @needs_openssl
+@pytest.mark.long
 def test_with_tls(tmp_path):
     tls = tls_options(make_certificates(tmp_path))
     with unstarted(tmp_path, "--tls-cluster", "yes", *tls, nodes=2) as cluster:

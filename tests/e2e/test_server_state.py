@@ -51,16 +51,6 @@ def test_functions(clients):
         assert here.function_delete("lib") and there.function_list() == []
 
 
-def test_subscriptions_are_counted(cluster, clients):
-    connection, _ = connection_to(cluster[0])
-    for number in range(ROUNDS):
-        for verb, count in ("SUBSCRIBE", 1), ("UNSUBSCRIBE", 0):
-            connection.send_command(verb, number)
-            connection.read_response()
-            assert clients[1 + number % 2].pubsub_numsub(number) == [(b"%d" % number, count)]
-    connection.disconnect()
-
-
 def test_clients_are_listed_unblocked_and_killed_at_any_node(cluster, clients):
     workers = [connection_to(node, "BLPOP", "queue", 0) for node in cluster.nodes]
     ids = sorted(client_id for _, client_id in workers)

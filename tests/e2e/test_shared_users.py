@@ -145,6 +145,7 @@ def test_a_node_without_peers_uses_its_saved_users_and_sheds_revoked_clients_lat
         assert "user app" not in (cluster[2].folder / "acl").read_text()
 
 
+@pytest.mark.long
 def test_editing_the_files_changes_users_and_revives_none(tmp_path):
     with Standalone(tmp_path) as cluster:
         cluster.lose(2)
@@ -158,6 +159,7 @@ def test_editing_the_files_changes_users_and_revives_none(tmp_path):
         assert [logins(node) for node in cluster.nodes] == [AFTER | {"bob:b"}] * 3
 
 
+@pytest.mark.long
 def test_a_rolling_restart_says_when_an_edit_has_removed_its_password(tmp_path):
     with Standalone(tmp_path, nodes=1) as cluster:
         (cluster[0].folder / "conf").write_text("requirepass new\n")

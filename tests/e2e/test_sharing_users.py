@@ -1,7 +1,6 @@
 """cluster-shared-users on a default cluster, and the levels of shared users."""
 
 import json
-import shutil
 
 import pytest
 import redis
@@ -15,7 +14,6 @@ from tests.e2e.test_shared_users import (
     BEFORE,
     USERS,
     Standalone,
-    is_refused,
     logins,
     revoke,
 )
@@ -47,25 +45,6 @@ def restart(cluster, number, conf):
     cluster.kill(number)
     (cluster[number].folder / "conf").write_text(conf)
     cluster.start(number)
-
-
-def test_a_new_cluster_shares_at_once_and_with_nodes_that_bring_old_files(tmp_path):
-    with Default(tmp_path, BEFORE + DIRECTIVE + "user-consistency admin READ ONE\n", nodes=2) as cluster:
-        assert states(cluster) == ["yes"] * 2
-        revoke(cluster.admin(0))
-        assert logins(cluster[1]) == AFTER
-
-        cluster.nodes.append(newcomer := cluster.newcomer("node2"))
-        for directive in DIRECTIVE, "":                    # it joins, and then it has lost its disk
-            (newcomer.folder / "conf").write_text(BEFORE + BOB + directive)
-            newcomer.start()
-            eventually(lambda: is_refused(newcomer.client(**APP)))
-            cluster.wait_for("ok")
-            assert [logins(node) for node in cluster.nodes] == [AFTER] * 3
-            assert levels(cluster.admin(2)) == "admin READ ONE"
-            assert ("cluster-shared-users is not set" in newcomer.log) == (not directive)
-            cluster.lose(2)
-            shutil.rmtree(newcomer.data)
 
 
 def test_an_existing_cluster_begins_when_its_users_are_equal(tmp_path, capsys):

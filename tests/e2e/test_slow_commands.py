@@ -108,6 +108,7 @@ class ClusterOnBadDisks(OnBadDisks, Cluster):
     pass
 
 
+@pytest.mark.long
 def test_each_write_of_the_log_before_a_reply_counts(tmp_path):
     with ClusterOnBadDisks(tmp_path, *FEW_PARTITIONS, *PATIENT) as cluster:
         cluster.use_database(cluster.whole_database_of(0))
@@ -130,6 +131,7 @@ def test_each_write_of_the_log_before_a_reply_counts(tmp_path):
                 eventually(partial(has_both_writes, client, words))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("others_run_scripts", [False, True])
 def test_a_long_script_outlasts_the_clients_that_it_holds_up(cluster, others_run_scripts):
     node = cluster[0]

@@ -70,6 +70,7 @@ def test_one_node(make_node):
     check_clients_that_stop_halfway(node, 12)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("database", [0, pytest.param(1, marks=pytest.mark.long)], ids=["spread", "whole"])
 def test_three_nodes(tmp_path, database):
     with Cluster(tmp_path, *FEW_PARTITIONS, "--maxmemory", "160mb") as cluster:

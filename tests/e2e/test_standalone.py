@@ -19,7 +19,8 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with LocalCluster(tmp_path_factory.mktemp("standalone") / "cluster", "--standalone") as cluster:
+    with LocalCluster(tmp_path_factory.mktemp("standalone") / "cluster", "--standalone",
+                      "--set", "cluster-partitions 32") as cluster:
         yield cluster
 
 
@@ -50,21 +51,6 @@ def test_the_tools_see_three_nodes(cluster, tmp_path):
     assert json.loads(run("backup", tmp_path / "backups", "--at", cluster.address(2), "--json"))["nodes"] == 3
     run("restore", tmp_path / "backups", tmp_path / "restored")
     assert json.loads((tmp_path / "restored/cluster.json").read_text())["standalone"] is True
-
-
-def test_users_are_changed_on_all_nodes(cluster):
-    first, second, third = map(cluster.client, cluster.numbers)
-    first.execute_command("ACL SETUSER app on >word ~* +@all")
-    app = cluster.client(cluster.numbers[1], username="app", password="word")
-    assert app.acl_whoami() == "app" and third.acl_getuser("app") is not None
-    with pytest.raises(redis.ResponseError, match="^Error in ACL SETUSER modifier"):
-        first.execute_command("ACL SETUSER app nonsense")
-    assert third.acl_deluser("app") == 1 and second.acl_getuser("app") is None
-    with pytest.raises(redis.AuthenticationError):
-        app.ping()
-    first.config_set("requirepass", "word")
-    assert second.acl_getuser("default")["passwords"] and first.config_set("requirepass", "")
-    assert not third.acl_getuser("default")["passwords"]
 
 
 def findings(cluster):

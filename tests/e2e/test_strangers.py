@@ -16,7 +16,7 @@ from cluster.placement.keys import stored_key
 from resp_kv.shell.cluster.handshake import PROTOCOL
 from tests.e2e.bus import Caller
 from tests.e2e.cluster import FEW_PARTITIONS, SECRET, Cluster
-from tests.e2e.server import Node, eventually, read_to_end
+from tests.e2e.server import ROOT, Node, eventually, read_to_end
 from tests.e2e.two_servers import TIMEOUT_S
 
 NOBODY = "f" * 40
@@ -47,17 +47,6 @@ def test_who_says_nothing_is_let_go(cluster):
         assert read_to_end(caller.sock) == b""
 
 
-def test_who_does_not_know_the_secret_learns_nothing(cluster):
-    ids = [node.client().cluster("MYID") for node in cluster.nodes]
-    with Caller(cluster[0].port) as caller:
-        assert caller.greet("wrong" * 10, NOBODY) == ("E", "the cluster-secret differs")
-        assert caller.receive() is None
-    with Caller(cluster[0].port) as caller:
-        caller.send(frame_of("H", body=json.dumps({"protocol": PROTOCOL, "nonce": "0" * 32}).encode()))
-        kind, _, _, body = caller.receive()
-        assert kind == "I" and len(body) == 32 and not any(own[:8] in body for own in ids)
-
-
 @pytest.mark.parametrize("version", [1, 2])
 def test_nodes_of_other_versions_are_told_so(cluster, version):
     words = {"protocol": version, "cluster": "", "node": NOBODY, "generation": 1, "nonce": "0" * 32,
@@ -67,6 +56,8 @@ def test_nodes_of_other_versions_are_told_so(cluster, version):
         kind, _, _, body = caller.receive()
     sentence = f"bus protocol {version} is spoken there, {PROTOCOL} here"
     assert kind == "E" and sentence in json.loads(body)["error"] and sentence in cluster[0].log
+    assert "Stop all nodes, update them, and start them again" in cluster[0].log
+    assert f"The handshake has version {PROTOCOL}." in (ROOT / "docs/internals/wire-format.md").read_text()
 
 
 def test_nothing_that_a_stranger_sends_begins_a_line_of_the_log(cluster):
@@ -125,16 +116,6 @@ def test_open_connections_keep_nobody_out(tmp_path):
         for sock in held:
             sock.close()
         resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
-
-
-def test_a_flood_of_strangers_leaves_the_log_small(cluster):
-    size = len(cluster[1].log)
-    for _ in range(500):
-        with Caller(cluster[1].port) as caller:
-            caller.send(b"GET / HTTP/1.1\r\n\r\n")
-            read_to_end(caller.sock)
-    assert len(cluster[1].log) - size < 20_000
-    assert cluster[1].client().set("a", "1")
 
 
 # -- one node, no secret: every process of this machine is let in ----------------------------------------

@@ -131,17 +131,17 @@ def test_a_subscriber_that_one_message_reaches_by_many_patterns_is_closed(client
 
 
 @pytest.mark.parametrize(("size", "reason"), [(20 << 20, "max-pair-bytes"), (600 << 20, "expands to more")])
-def test_an_rdb_file_with_items_that_expand_too_far(clients, tmp_path, size, reason):
+def test_an_rdb_file_with_items_that_expand_too_far(make_node, tmp_path, size, reason):
+    cap_memory(node := make_node())
     count = 1 + 2 * HEADROOM_BYTES // size
     bomb = b"\x01\x04bomb" + written_length(count) + compressed(b"a", size) * count
     (file := tmp_path / "dump.rdb").write_bytes(b"REDIS0011" + bomb + b"\x00\x04fine\x01v\xff" + bytes(8))
-    port = clients[0].connection_pool.connection_kwargs["port"]
     done = subprocess.run(
-        [sys.executable, "-m", "resp_kv", "import", file, "--to", f"redis://127.0.0.1:{port}/1"],
+        [sys.executable, "-m", "resp_kv", "import", file, "--to", f"redis://127.0.0.1:{node.port}"],
         preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (HEADROOM_BYTES, HEADROOM_BYTES)),
         capture_output=True, text=True, check=False)
     assert done.returncode == 1 and reason in done.stdout + done.stderr
-    assert clients[0].get("fine") == b"v" and not clients[0].exists("bomb")
+    assert node.client().get("fine") == b"v" and not node.client().exists("bomb")
 
 
 def test_a_transaction_does_its_writes_and_returns_what_it_removed(clients):

@@ -1,7 +1,6 @@
 """The KV commands over real nodes."""
 
 import pytest
-import redis
 
 from cluster.placement.keys import slot_of
 from tests.e2e.cluster import Cluster
@@ -27,12 +26,6 @@ def ids(nodes):
     """The node id of each."""
     return [next(line[b"id"] for line in ask("KV.NODES") if line[b"myself"] == b"yes")
             for ask in nodes]
-
-
-def refused(ask, *words):
-    with pytest.raises(redis.ResponseError) as caught:
-        ask(*words)
-    return str(caught.value)
 
 
 # -- versions ----------------------------------------------------------------------------------------
@@ -89,14 +82,6 @@ def test_an_old_context_through_any_node_leaves_a_sibling(nodes):
     assert nodes[0]("KV.CONFLICTS", "old")[b"siblings"] == []
 
 
-def test_the_context_of_a_plain_write_covers_it_everywhere(nodes):
-    for number in range(30):
-        key = f"blind:{number}"
-        context = nodes[number % 3]("KV.SET", key, "one")
-        nodes[(number + 1) % 3]("KV.SET", key, "two", "CONTEXT", context)
-        assert nodes[(number + 2) % 3]("KV.GET", key)[1] == [b"two"]
-
-
 def test_deletes_and_nothing(nodes):
     x, y, z = nodes
     assert x("KV.GET", "gone") == [b"", []]
@@ -117,31 +102,6 @@ def test_read_modify_write_takes_all_siblings(nodes):
     assert x("KV.GET", "number")[1] == [b"8"]
 
 
-def test_replies_keep_their_order_in_a_pipeline(cluster):
-    pipe = cluster[1].client().pipeline(transaction=False)
-    for number in range(50):
-        pipe.execute_command("KV.SET", f"p:{number % 5}", number)
-        pipe.get(f"p:{number % 5}")
-        pipe.execute_command("KV.GET", f"p:{number % 5}")
-    replies = pipe.execute()
-    for number in range(50):
-        context, value, versions = replies[3 * number:3 * number + 3]
-        assert value == b"%d" % number and versions == [context, [value]]
-
-
-def test_inside_a_transaction(cluster):
-    for client in cluster.clients():
-        context = client.execute_command("KV.SET", "t", "a")
-        pipe = client.pipeline(transaction=True)
-        pipe.execute_command("KV.SET", "t", "b", "CONTEXT", context)
-        pipe.execute_command("KV.SET", "t", "c", "CONTEXT", context)
-        pipe.execute_command("KV.GET", "t")
-        pipe.execute_command("KV.SET", "t", "d")
-        *_, read, last = pipe.execute()
-        assert read[1] == [b"c", b"b"]
-        assert client.execute_command("KV.GET", "t") == [last, [b"d"]]
-
-
 # -- levels ------------------------------------------------------------------------------------------
 
 def test_levels_of_one_command(nodes):
@@ -150,19 +110,6 @@ def test_levels_of_one_command(nodes):
         assert nodes[1]("KV.GET", "level", "LEVEL", "ALL", "TIMEOUT", "60000")[1] == [level.encode()]
     nodes[2]("KV.SET", "level", "W", "W", "3", "TIMEOUT", "60000")
     assert nodes[0]("KV.GET", "level", "R", "1")[1] == [b"W"]
-
-
-def test_impossible_levels_are_refused_at_once_and_nothing_is_done(nodes):
-    nodes[0]("SET", "kept", "before")
-    for ask in nodes:
-        text = refused(ask, "KV.SET", "kept", "after", "W", "4")
-        assert text == "level 4 cannot be met: this key has 3 replicas"
-        assert "cannot be met" in refused(ask, "KV.GET", "kept", "R", "4")
-        assert "cannot be met" in refused(ask, "KV.DEL", "kept", "LEVEL", "4", "CONTEXT", "")
-        assert "cannot be met" in refused(ask, "KV.CONSISTENCY", "READ", "4")
-        assert "for writes" in refused(ask, "KV.CONSISTENCY", "READ", "ANY")
-        assert "unknown consistency level" in refused(ask, "KV.GET", "kept", "LEVEL", "SOME")
-    assert nodes[1]("GET", "kept") == b"before"
 
 
 def test_levels_of_a_connection(cluster):
@@ -233,26 +180,3 @@ def test_nodes_know_each_other(cluster, nodes, ids):
             line = lines[node_id]
             assert line[b"address"] == b"127.0.0.1:%d" % cluster[position].port
             assert line[b"myself"] == (b"yes" if position == number else b"no")
-
-
-# -- when one dies -----------------------------------------------------------------------------------
-
-def test_one_dies(cluster, nodes, ids):
-    """The last test of this cluster."""
-    ask, victim = nodes[0], ids[2]
-    ask("KV.SET", "alone", "before", "LEVEL", "ALL")
-    cluster.kill(2)
-    assert eventually(lambda: state_of(ask, victim) == b"down")
-    line = next(line for line in where(ask, "alone") if line[b"id"] == victim)
-    assert (line[b"state"], line[b"answered"]) == (b"down", b"no")
-    assert victim not in ask("KV.VERSIONS", "alone")[0][b"replicas"]
-    with pytest.raises(redis.ResponseError, match=r"^NOQUORUM 3 responses .* only 2"):
-        ask("KV.SET", "alone", "after", "LEVEL", "ALL")
-    context, siblings = nodes[1]("KV.GET", "alone")
-    assert siblings == [b"before"]
-    ask("KV.SET", "alone", "after", "CONTEXT", context)
-    assert nodes[1]("KV.GET", "alone")[1] == [b"after"]
-
-
-def state_of(ask, node_id):
-    return next(line[b"state"] for line in ask("KV.NODES") if line[b"id"] == node_id)

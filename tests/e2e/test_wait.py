@@ -6,7 +6,7 @@ from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted
 from tests.e2e.server import eventually
 
 
-@pytest.mark.parametrize("fault", ["kill", "freeze"])
+@pytest.mark.parametrize("fault", ["kill", pytest.param("freeze", marks=pytest.mark.long)])
 def test_the_two_remaining_nodes_count(tmp_path, fault):
     with Cluster(tmp_path, *FEW_PARTITIONS) as cluster:
         client = cluster[0].client(single_connection_client=True)

@@ -1,14 +1,11 @@
-"""WATCH of a missing key while real nodes purge tombstones."""
+"""WATCH of a missing key while a single node purges tombstones. tests/sim/watches has clusters."""
 
 import os
 
-import pytest
 import redis
 
-from tests.e2e.cluster import Cluster, texts
 from tests.e2e.server import eventually
 
-pytestmark = pytest.mark.slow
 BALLAST_BYTES = 3_000_000
 
 
@@ -27,55 +24,18 @@ def runs(pipeline):
         return False
 
 
-def save(nodes):
-    for node in nodes:
-        node.client().save()
-
-
-def check_watches(nodes, databases, repair):
+def test_on_a_single_node(node):
     """The ballast makes the tables worth rewriting, and shows when they have been."""
-    watches = {}
-    for database in databases:
-        client = nodes[0].client(db=database)
-        client.set("deleted", os.urandom(BALLAST_BYTES))
-    save(nodes)
-    for database in databases:
-        client = nodes[0].client(db=database)
-        client.delete("deleted")
-        watches |= {(database, key): watch(nodes[-1].client(db=database), key)
-                    for key in ("visited", "deleted", "untouched")}
-        client.set("visited", 1)
-        client.delete("visited")
-    repair()
-    for node in nodes:
-        node.client().set("ballast", os.urandom(BALLAST_BYTES))
-    save(nodes)
-    nodes[0].client().delete("ballast")
-    repair()
-    save(nodes)
-    for node in nodes:
-        client = node.client()
-        eventually(lambda client=client: client.info("engine")["table_bytes"] < BALLAST_BYTES, seconds=120)
-    assert {place: runs(pipeline) for place, pipeline in watches.items()} == {
-        (database, key): key != "visited" for database, key in watches}
-
-
-def test_on_a_single_node(make_node):
-    check_watches([make_node()], [0], lambda: None)
-
-
-def test_in_a_whole_and_a_spread_database(tmp_path):
-    with Cluster(tmp_path, "--cluster-partitions", "16") as cluster:
-        clients = cluster.clients()
-
-        def is_purged_below(time_ms):
-            for client in clients:
-                client.execute_command("KV.REPAIR", "ALL")
-            return all(texts(part)["purged-below-ms"] > time_ms
-                       for client in clients for part in client.execute_command("KV.PARTITIONS"))
-
-        def repair():
-            seconds, microseconds = clients[0].time()
-            eventually(lambda: is_purged_below(seconds * 1000 + microseconds // 1000), seconds=60)
-
-        check_watches(cluster.nodes, [0, 1], repair)
+    client = node.client()
+    client.set("deleted", os.urandom(BALLAST_BYTES))
+    client.save()
+    client.delete("deleted")
+    watches = {key: watch(node.client(), key) for key in ("visited", "deleted", "untouched")}
+    client.set("visited", 1)
+    client.delete("visited")
+    client.set("ballast", os.urandom(BALLAST_BYTES))
+    client.save()
+    client.delete("ballast")
+    client.save()
+    eventually(lambda: client.info("engine")["table_bytes"] < BALLAST_BYTES, seconds=120)
+    assert [key for key, pipeline in watches.items() if not runs(pipeline)] == ["visited"]

@@ -45,7 +45,9 @@ def findings(node, capsys):
     return [one for one in json.loads(capsys.readouterr().out)["findings"] if "one Redis" in one]
 
 
-@pytest.mark.parametrize("nodes, victim", [(4, 0), (5, 2)], ids=["four, the leader", "five, a follower"])
+@pytest.mark.parametrize("nodes, victim", [
+    pytest.param(4, 0, id="four, the leader"),
+    pytest.param(5, 2, id="five, a follower", marks=pytest.mark.long)])
 def test_only_the_majority_serves(tmp_path, capsys, nodes, victim):
     with standalone(tmp_path, nodes) as cluster:
         replicas, others = placed(cluster)

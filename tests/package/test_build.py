@@ -102,6 +102,7 @@ def clone(tmp_path, caches):
     return Clone(tmp_path, caches)
 
 
+@pytest.mark.long
 def test_only_a_change_is_built_again_and_the_way_back_comes_from_the_caches(clone):
     """Each change is made on top of those before, and alters what the module shows."""
     misses, shown = clone.ccache_misses(), AT_FIRST

@@ -120,6 +120,7 @@ def test_from_a_wheel_and_beside_the_server(tmp_path, url, server_wheel):
     assert environment.run(PROGRAM.format(package="resp_kv.client"), url) == "eggs milk\n"
 
 
+@pytest.mark.long
 def test_from_a_git_url(tmp_path, url):
     """The repository is made here, so that it has what is not committed yet."""
     repository = tmp_path / "repository"

@@ -38,7 +38,7 @@ def test_priority(): assert os.path.exists("lowered")
 '''
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_run_is_resumed_until_the_code_changes(tmp_path, monkeypatch, capsys):
     def release():
         """Return the exit status, the words of each printed line, and the tests that have run."""

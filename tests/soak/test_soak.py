@@ -44,6 +44,7 @@ def test_what_one_replica_says_is_found_to_be_too_little():
     assert any("overwritten" in fault or "gone" in fault for fault in faults)
 
 
+@pytest.mark.long
 def test_a_guest_dies_only_after_its_admission(tmp_path, monkeypatch):
     """On a slow machine a run can be over as soon as its guest has started."""
     def thaw_and_ask(*words):

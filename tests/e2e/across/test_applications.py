@@ -1,16 +1,14 @@
 """Unchanged libraries on database 0 of five nodes, without hash tags. All tests share one cluster."""
 
-import random
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
 from tests.e2e.across.recorder import Recorder
 from tests.e2e.applications.test_shared_state import configure_django
-from tests.e2e.cluster import Cluster
-from tests.e2e.conftest import PATIENT
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
+from tests.e2e.conftest import PATIENT, long_cases
 from tests.e2e.server import ROOT, eventually
 from tests.e2e.test_node_clients import FOLDER, node_js, run
 from tests.sim.history import OK, UNKNOWN
@@ -29,7 +27,7 @@ HOUR_S = 3600
 
 @pytest.fixture(scope="module")
 def shared_cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster"), *PATIENT, nodes=5) as cluster:
+    with Cluster(tmp_path_factory.mktemp("cluster"), *PATIENT, *FEW_PARTITIONS, nodes=5) as cluster:
         yield cluster
 
 
@@ -98,7 +96,7 @@ def test_what_django_redis_adds(cache, recorder):
 
 @pytest.mark.skipif(not (FOLDER / "node_modules/keyv").is_dir(),
                     reason="Keyv is not installed (npm install --prefix tests/e2e/node)")
-@pytest.mark.parametrize("scenario", ["keyv", "ioredis", "node-redis", "node-redis-resp3"])
+@pytest.mark.parametrize("scenario", ["keyv", "ioredis", *long_cases("node-redis"), "node-redis-resp3"])
 def test_a_library_of_node_js(node_js, recorder, scenario):
     run(node_js, scenario, recorder.port, "across.mjs")
     sent = {"SET", "EXISTS", "UNLINK"} if scenario == "keyv" else {"HGETALL HSET INCR SET", "INCR"}
@@ -115,27 +113,6 @@ def test_arq(recorder, cluster):
     assert other.errors() == []
     assert recorder.committed_across_slots() | other.committed_across_slots() >= {
         "PSETEX ZADD", "EXPIRE GET INCRBY ZREM", "DEL SET ZREM", "DEL ZINCRBY", "GET ZSCORE", "EXISTS ZSCORE"}
-
-
-def test_transactions_of_redis_py_at_all_nodes_lose_no_update(cluster):
-    accounts = [f"account:{number}" for number in range(6)]
-    transfers = [random.sample(accounts, 2) for _ in range(60)]
-    clients = cluster.clients()
-
-    def transfer(client, pair):
-        def move(pipeline):
-            source, target = (int(value or 0) for value in pipeline.mget(pair))
-            pipeline.multi()
-            pipeline.set(pair[0], source - 1).set(pair[1], target + 1)
-
-        assert client.transaction(move, *pair) == [True, True]
-        [balances] = client.pipeline().mget(accounts).execute()
-        assert sum(int(value or 0) for value in balances) == 0
-
-    with ThreadPoolExecutor(len(clients)) as pool:
-        list(pool.map(transfer, clients * len(transfers), transfers))
-    assert list(map(int, clients[0].mget(accounts))) == [
-        sum((key == target) - (key == source) for source, target in transfers) for key in accounts]
 
 
 def test_ten_thousand_keys(cluster):

@@ -140,6 +140,7 @@ def time_before_last_commits(cluster):
     return min(logged[0] for number, (_, logged) in steps[State.COMMITTED].items() if number != home) - 1
 
 
+@pytest.mark.long
 def test_no_cut_of_the_logs_has_a_step_without_those_before_it(cluster):
     with transferring(cluster) as wait_for_more:
         wait_for_more(300)

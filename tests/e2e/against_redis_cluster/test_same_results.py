@@ -59,6 +59,7 @@ def compare(folder, changes, *, during):
         f"{case}\n  right: {right[case[2:]]}\n  ours:  {wrong(ours, case)[0]}" for case in only_ours)
 
 
+@pytest.mark.long
 @pytest.mark.timeout(900)
 def test_at_rest_and_after_a_join(tmp_path):
     compare(tmp_path, {"join": ["redis-py", "ioredis"]}, during=False)

@@ -11,13 +11,14 @@ from pathlib import Path
 import pytest
 import redis
 
+from tests.e2e.conftest import long_cases
 from tests.e2e.server import eventually
 
 FOLDER = Path(__file__).parent
 WAIT_S, TASKS = 60, 30
 
-pytestmark = pytest.mark.parametrize("doors", [
-    "one node", pytest.param("three nodes", marks=pytest.mark.long), "a node dies midway"], indirect=True)
+pytestmark = pytest.mark.parametrize("doors", [*long_cases("one node", "three nodes"), "a node dies midway"],
+                                     indirect=True)
 
 
 @pytest.fixture

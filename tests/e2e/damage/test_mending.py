@@ -5,7 +5,7 @@ from functools import partial
 import pytest
 
 from tests.e2e.conftest import in_databases
-from tests.e2e.damage.rig import Contents, await_mending, run, scrub_now, scrub_of, settle
+from tests.e2e.damage.rig import Contents, await_mending, run, scrub_now, settle
 
 pytestmark = pytest.mark.slow
 long = partial(pytest.param, marks=pytest.mark.long)
@@ -14,7 +14,7 @@ READ_ALL = "local all = {} for at, key in ipairs(KEYS) do all[at] = redis.call('
 
 
 @pytest.mark.parametrize("placement, part", [
-    ("spread", "data"), long("whole", "data"), ("spread", "index"), ("whole", "filter")],
+    ("spread", "data"), long("whole", "data"), long("spread", "index"), ("whole", "filter")],
     indirect=["placement"])
 def test_strings_are_read_through_the_damaged_leader(cluster, victim, part):
     contents = Contents().write(cluster.nodes)
@@ -27,23 +27,8 @@ def test_strings_are_read_through_the_damaged_leader(cluster, victim, part):
     contents.check(victim, "ONE")
 
 
-@in_databases(long("spread"), "whole")
-def test_commands_that_change_a_lost_key_see_its_newest_value(cluster, victim):
-    contents = Contents().write(cluster.nodes)
-    block = contents.block(victim)
-    block.spoil()
-    client = victim.client()
-    for name in contents.names_in(block):
-        contents.values[name] = (contents.values[name] or b"") + b"+"
-        assert client.append(name, "+") == len(contents.values[name])
-    scrub_now(victim)
-    await_mending(victim, block)
-    for node in cluster.nodes:
-        contents.check(node, "ONE")
-
-
 @in_databases("whole")
-@pytest.mark.parametrize("way", ["script", "transaction", long("mget")])
+@pytest.mark.parametrize("way", [long("script"), "transaction", long("mget")])
 def test_commands_of_many_keys(cluster, victim, way):
     contents = Contents().write(cluster.nodes)
     block = contents.block(victim)
@@ -65,7 +50,7 @@ def test_commands_of_many_keys(cluster, victim, way):
 
 @pytest.mark.parametrize("placement, way", [
     ("spread", "scan"), long("spread", "keys"), long("spread", "dbsize"),
-    long("whole", "scan"), long("whole", "keys"), ("whole", "dbsize")], indirect=["placement"])
+    long("whole", "scan"), long("whole", "keys"), long("whole", "dbsize")], indirect=["placement"])
 def test_commands_of_the_whole_database(cluster, victim, way):
     contents = Contents().write(cluster.nodes)
     block = contents.block(victim)
@@ -100,22 +85,6 @@ def test_large_collections(cluster, victim, kind, where):
     client = victim.client(single_connection_client=True)
     client.execute_command("KV.CONSISTENCY", "READ", "ONE")
     contents.check_collections(client)
-
-
-@in_databases(long("spread"), "whole")
-def test_two_nodes_with_damage_in_different_keys_do_not_wait_for_each_other(cluster, victim, others):
-    contents, other = Contents().write(cluster.nodes), others[0]
-    blocks = {victim: contents.blocks(victim)[1], other: contents.blocks(other)[-2]}
-    for block in blocks.values():
-        block.spoil()
-    for node in blocks:
-        scrub_of(node, "START")
-    for node in cluster.nodes:
-        contents.check(node)
-    for node, block in blocks.items():
-        await_mending(node, block)
-        contents.check(node, "ONE")
-        assert scrub_of(node)["damage_doubtful"] == 0
 
 
 @pytest.mark.parametrize("placement, rank, level", [

@@ -6,7 +6,7 @@ import pytest
 import redis
 
 from cluster.storage.zones import OWN_RECORDS
-from tests.e2e.conftest import in_databases
+from tests.e2e.conftest import in_databases, long_cases
 from tests.e2e.damage.rig import Contents, await_mending, await_refill, scrub_now, scrub_of, settle
 from tests.e2e.server import eventually
 from tests.rot import block_with, flip, tables_in
@@ -50,8 +50,7 @@ def await_return(cluster, node, before):
 
 
 @in_databases("whole")
-@pytest.mark.parametrize("spoil", [
-    spoil_log, remove_table, pytest.param(spoil_footer, marks=pytest.mark.long)])
+@pytest.mark.parametrize("spoil", [spoil_log, *long_cases(remove_table, spoil_footer)])
 def test_a_member_that_cannot_open_its_store_is_refilled(cluster, victim, spoil):
     contents, before = Contents().write(cluster.nodes), folders_aside(victim)
     victim.client().config_set("appendfsync", "always")
@@ -101,6 +100,7 @@ def test_a_member_that_loses_records_of_its_own_is_refilled(cluster, victim, oth
     assert victim.client().incr("counter") == 2
 
 
+@pytest.mark.long
 @in_databases("whole")
 def test_a_running_member_keeps_its_store_while_another_needs_it(cluster, victim, others):
     """The two may be the only ones that have a write."""
@@ -120,6 +120,7 @@ def test_a_running_member_keeps_its_store_while_another_needs_it(cluster, victim
         contents.check(node, "ONE")
 
 
+@pytest.mark.long
 @in_databases("whole", pytest.param("spread", marks=pytest.mark.long))
 def test_a_member_that_cannot_start_does_not_wait_for_one_that_waits_for_it(cluster, victim, others):
     contents, before, other = Contents().write(cluster.nodes), folders_aside(victim), others[0]

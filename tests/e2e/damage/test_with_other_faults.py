@@ -1,6 +1,5 @@
 """Damage beside something else: replicas that are away or damaged too, backups, copies, and a bad disk."""
 
-import shutil
 
 import pytest
 import redis
@@ -15,7 +14,6 @@ from tests.e2e.conftest import in_databases
 from tests.e2e.damage.rig import (
     Contents,
     await_mending,
-    await_refill,
     run,
     scrub_now,
     scrub_of,
@@ -63,6 +61,7 @@ def test_a_lost_range_outlasts_a_restart_and_waits_for_the_other_replicas(cluste
     contents.check(victim, "ONE")
 
 
+@pytest.mark.long
 @in_databases("whole", pytest.param("spread", marks=pytest.mark.long))
 def test_damage_in_the_same_keys_of_two_nodes_is_told(cluster, victim, others):
     contents = Contents().write(cluster.nodes)
@@ -105,25 +104,8 @@ def test_no_damage_goes_into_a_backup(cluster, victim, tmp_path):
     contents.check(victim)
 
 
-@in_databases("whole", pytest.param("spread", marks=pytest.mark.long))
-def test_no_damage_goes_to_a_node_that_is_refilled(cluster, victim, others):
-    contents = Contents().write(cluster.nodes)
-    block, wiped = contents.block(victim), others[0]
-    wiped.kill()
-    shutil.rmtree(wiped.data)
-    block.spoil()
-    cluster.mend()
-    await_refill(wiped)
-    scrub_now(victim)
-    await_mending(victim, block)
-    scrub_now(wiped)
-    assert scrub_of(wiped)["damage_found"] == 0
-    for node in cluster.nodes:
-        contents.check(node, "ONE")
-    victim.restart()
-
-
 @pytest.mark.parametrize("placement", ["spread"], indirect=True)
+@pytest.mark.long
 def test_no_damage_goes_with_partitions_that_move(cluster):
     def is_at_rest(members):
         shown = texts(client.execute_command("KV.TOPOLOGY", "STATUS"))
@@ -155,6 +137,7 @@ def disk(cluster, victim):
     victim.kill()
 
 
+@pytest.mark.long
 @in_databases("whole")
 def test_a_block_that_stays_unreadable_is_lost(cluster, victim, disk):
     contents = Contents().write(cluster.nodes)
@@ -166,6 +149,7 @@ def test_a_block_that_stays_unreadable_is_lost(cluster, victim, disk):
     contents.check(victim, "ONE")
 
 
+@pytest.mark.long
 def test_no_block_is_given_up_while_the_whole_disk_fails(cluster, victim, disk):
     contents = Contents().write(cluster.nodes)
     tables = tables_in(victim.data)

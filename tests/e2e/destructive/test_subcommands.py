@@ -15,6 +15,7 @@ from tests.e2e.destructive.table import DESTRUCTIVE, HARMLESS
 
 SCENARIOS = [scenario for row in DESTRUCTIVE.values() for scenario in row.scenarios]
 MISTAKES = [mistake for row in DESTRUCTIVE.values() for mistake in row.mistakes]
+SHARED_MOMENTS = {ImportServer: "copying", ImportFile: "deleting", RestoreIntoServer: "staging"}
 
 
 def subcommands(group, *path):
@@ -36,31 +37,20 @@ def test_every_subcommand_says_whether_it_deletes():
             assert f"def {test}(" in (Path(__file__).parents[1] / file).read_text(), name
 
 
-@pytest.mark.parametrize("kind", SCENARIOS)
-def test_run_twice(site, kind):
-    scenario = kind(site)
-    succeed(*scenario.words)
-    scenario.check_done()
-    again = forking.run(*scenario.words)
-    assert again.returncode == scenario.second_code, again
-    scenario.check_done()
-
-
 def interruptions():
     """CI has kill -9 at every moment, and SIGTERM where only a handler can make the repeat work. The
     tools that write into a server share their moments, and each is killed at another one."""
-    shared = {ImportServer: "copying", ImportFile: "deleting", RestoreIntoServer: "staging"}
     for kind in SCENARIOS:
         for moment in kind.moments:
             for number in signal.SIGINT, signal.SIGTERM, signal.SIGKILL:
                 is_in_ci = number == signal.SIGKILL or (number, kind) == (signal.SIGTERM, Backup)
-                is_in_ci &= shared.get(kind, moment) == moment
+                is_in_ci &= SHARED_MOMENTS.get(kind, moment) == moment
                 yield pytest.param(kind, moment, number, id=f"{kind.__name__}-{moment}-{number.name}",
                                    marks=() if is_in_ci else pytest.mark.long)
 
 
 @pytest.mark.parametrize(("kind", "moment", "number"), list(interruptions()))
-def test_interrupted_and_repeated(site, kind, moment, number):
+def test_interrupted_repeated_and_run_again(site, kind, moment, number):
     scenario = kind(site)
     stopped = run_interrupted(number, scenario.moments[moment], scenario.words)
     assert stopped.returncode in (128 + number, -number) and "Traceback" not in stopped.stderr, stopped
@@ -69,6 +59,10 @@ def test_interrupted_and_repeated(site, kind, moment, number):
         scenario.after_kill()
     succeed(*scenario.words)
     scenario.check_done()
+    if moment == next(iter(kind.moments)) or kind in SHARED_MOMENTS:
+        again = forking.run(*scenario.words)
+        assert again.returncode == scenario.second_code, again
+        scenario.check_done()
 
 
 @pytest.mark.parametrize("mistake", MISTAKES)

@@ -69,6 +69,9 @@ class Server:
         self.second_id = b"%d" % self.second.value(b"CLIENT", b"ID")
         self.second.send([words])
         eventually(lambda: select.select([self.second.socket], [], [], 0)[0] or self.is_blocked())
+        if self.is_ours and len(self.ports) > 1:
+            # It counts as blocked while it still asks replicas. They answer this after that question.
+            self.ask_beside_second(b"KV.WHERE", words[-1])
 
     def is_blocked(self):
         return b" flags=b" in self.ask_beside_second(b"CLIENT", b"LIST", b"ID", self.second_id)

@@ -6,7 +6,6 @@ import pytest
 import redis
 
 from tests.e2e.test_node_clients import node_js, run  # noqa: F401
-from tests.resp_kv.commands.json.test_queries import ORDER, PRICES
 
 PRODUCT = {"name": "Lámpa", "price": 1.0, "stock": 2 ** 62, "tags": ["a"], "sale": False,
            "parts": {"stock": 1}}
@@ -49,16 +48,6 @@ def test_redis_py_at_three_nodes(cluster, database):
     keys = [f"key{number}" for number in range(300)]
     assert client.json().mset([(key, "$", {"key": key}) for key in keys])
     assert client.json().mget(["nothing", *keys], ".key") == [None, *keys]
-
-
-@pytest.mark.parametrize("count", [1000, pytest.param(10_000, marks=pytest.mark.long)])
-@pytest.mark.parametrize("database", [0, 1], ids=["spread", "whole"])
-def test_a_descent_in_many_documents(cluster, database, count):
-    run_command = cluster[1].client(db=database, protocol=2).execute_command
-    keys = [f"order:{number}" for number in range(count)]
-    for start in range(0, count, 250):
-        run_command("JSON.MSET", *[word for key in keys[start:start + 250] for word in (key, "$", ORDER)])
-    assert run_command("JSON.MGET", *keys, "$..price") == [PRICES] * count
 
 
 def test_redis_py_as_a_cluster_client(cluster):

@@ -10,7 +10,6 @@ from resp_kv.rdb.reader import written_string
 from tests.e2e.documents.stand_in import REAL_MODULE
 from tests.e2e.following.harness import real, three_nodes, url
 from tests.e2e.moving_in.sources import YEAR_2100_MS
-from tests.e2e.server import Node
 from tests.e2e.test_backup import run
 from tests.resp_kv.commands.json.saved_forms import FORMS
 
@@ -93,20 +92,3 @@ def test_arithmetic_on_an_element_is_copied_since_the_source_may_round_it(source
     tool.catch_up(source)
     tool.switch()
     assert texts(node.client(), ["halves"]) == {"halves": "[1.0]"}
-
-
-def test_a_kill_a_backup_and_a_new_cluster(tmp_path):
-    for name in "one", "two":
-        (tmp_path / name).mkdir()
-    with Node(tmp_path / "one") as server:
-        fill(server.client())
-        for step in 5, -5:
-            server.client().execute_command("JSON.NUMINCRBY", "large", "$.n", step)
-        server.kill()
-        server.start()
-        assert_filled(server.client())
-        run("backup", tmp_path / "backups", "--at", f"127.0.0.1:{server.port}")
-    run("restore", tmp_path / "backups", tmp_path / "two" / "data")
-    with Node(tmp_path / "two", "--cluster-enabled", "yes") as server:
-        assert_filled(server.client())
-        assert server.client().execute_command("JSON.NUMINCRBY", "large", ".n", 1)

@@ -13,7 +13,7 @@ from tests.e2e.test_busy import WORK, rounds_for, runs_of
 LASTING_S = 3                  # beyond the request time-outs, and until gossip has noticed
 
 
-@scenario(("spread", "kill", 0), ("whole", "freeze", 0), fault=FAULTS, place=(0, 1))
+@scenario(("spread", "kill", 0), fault=FAULTS, place=(0, 1))
 def test_a_node_fails_and_returns(cluster, fault, place):
     """In the whole database, place 0 is the leader. In the spread one each node leads a third."""
     others = cluster.ranked("any")

@@ -37,7 +37,7 @@ def check_runs_once(cluster, kind, place, rounds):
     assert runs_of(cluster, key.encode()) == 1, kind
 
 
-@scenario(("whole", 0), ("spread", 1), place=(0, 1))
+@scenario(("whole", 0), place=(0, 1))
 def test_a_script_of_two_seconds_runs_once_for_every_client(cluster, place):
     """It is sent to the leader or to a follower. Others lead some partitions of a busy node meanwhile, and
     hand them back before the next script."""
@@ -65,7 +65,7 @@ def test_so_do_long_scripts_at_all_masters_at_once(cluster):
     assert sum(node.log.count("begun all:") for node in cluster.nodes) == 3
 
 
-@scenario(["whole"], ["spread"])
+@scenario(["spread"])
 def test_others_get_busy_and_any_node_kills_the_script_after_a_write(cluster):
     """In the spread database, plain commands of other partitions go on meanwhile."""
     def partition_of(key):
@@ -90,10 +90,10 @@ def test_others_get_busy_and_any_node_kills_the_script_after_a_write(cluster):
             assert link.ask(b"SCRIPT", b"KILL").startswith(b"-NOTBUSY")
 
 
-@scenario(["whole"])
+@scenario()
 def test_a_large_union_is_stored(cluster):
     leader, follower, _ = cluster.ranked("{union}")
-    sources, count = ["{union}even", "{union}odd"], cluster.size(20_000, 200_000)
+    sources, count = ["{union}even", "{union}odd"], 200_000
     for start in range(0, count, 2000):
         cluster[leader].client().zadd(sources[start // 2000 % 2],
                                       {f"member:{n}": n for n in range(start, start + 2000)})

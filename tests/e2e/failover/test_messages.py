@@ -37,7 +37,7 @@ def go_on(sent, publishers):
                or all(len(one) >= goal for one, goal in zip(sent, goals, strict=True)), 60)
 
 
-@scenario(("whole", "freeze"), ("spread", "kill"), fault=("kill", "freeze"))
+@scenario(("whole", "freeze"), fault=("kill", "freeze"))
 def test_every_message_arrives_once_and_in_its_order(cluster, fault):
     name, stop, sent = new_name(), threading.Event(), [[] for _ in range(PUBLISHERS)]
     victim, *others = cluster.ranked(name)

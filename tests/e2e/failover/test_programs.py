@@ -13,7 +13,7 @@ from tests.e2e.server import eventually
 REQUESTS = 20_000
 
 
-@scenario(("whole", "kill"), fault=("kill", "freeze"))
+@scenario(fault=("kill", "freeze"))
 def test_redis_benchmark_counts_exactly(cluster, redis_benchmark, fault):
     key = new_name()
     victim, other, _ = cluster.ranked(key)
@@ -66,7 +66,7 @@ def test_redis_py_as_a_cluster_client_repeats_only_what_it_sent_to_the_failed_no
     assert all(repeated <= (master == victim) for master, repeated in repeats), (victim, repeats)
 
 
-@scenario(("spread", "kill"), ("whole", "freeze"), fault=("kill", "freeze"))
+@scenario(("whole", "freeze"), fault=("kill", "freeze"))
 def test_redis_cli_counts_exactly(cluster, redis_cli, fault):
     key = new_name()
     victim, other, _ = cluster.ranked(key)

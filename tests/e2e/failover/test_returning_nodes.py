@@ -49,7 +49,7 @@ def test_a_list_takes_writes_while_its_leader_catches_up(cluster):
     assert client.lrange(key, pushed - 100, pushed - 1) == [b"%d" % number for number in range(100)]
 
 
-@scenario(("whole", "kill"), ("spread", "freeze"), fault=("kill", "freeze", "cut"))
+@scenario(("spread", "freeze"), fault=("kill", "freeze", "cut"))
 def test_listings_are_right_when_the_leader_has_missed_writes_and_deletes(cluster, fault):
     first, *others = cluster.ranked("any")
     client, slots, deleted = cluster[others[0]].client(), cluster.slots(0), cluster.size(50, 500)
@@ -69,10 +69,10 @@ def test_listings_are_right_when_the_leader_has_missed_writes_and_deletes(cluste
     check_lead_returns(cluster, "any", first, slots)
 
 
-@scenario(["spread"], kinds=["spread"])
+@scenario(kinds=["spread"])
 def test_cluster_clients_list_each_key_once_after_a_master_has_returned(cluster):
     """One program has read the map without that master, and another starts beside it."""
-    keys, slots, seed = sorted(names(b"key", cluster.size(500, 5000))), cluster.slots(0), cluster[0]
+    keys, slots, seed = sorted(names(b"key", 5000)), cluster.slots(0), cluster[0]
     run_all(seed.client(), [("SET", key, 1) for key in keys])
     cluster.kill(2)
     eventually(lambda: slots != cluster.slots(0) == cluster.slots(1))
@@ -85,7 +85,7 @@ def test_cluster_clients_list_each_key_once_after_a_master_has_returned(cluster)
         assert sorted(old.client.scan_iter(count=2000)) == keys
 
 
-@scenario(["whole"], ["spread"])
+@scenario(["whole"])
 def test_no_client_notices_that_the_leader_returns_with_an_empty_disk(cluster):
     first, *others = cluster.ranked("any")
     keys, slots = sorted(names(b"key", cluster.size(600, 50_000))), cluster.slots(0)

@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from tests.e2e.conftest import long_cases
 from tests.e2e.counters import NEWER_STEPS, STEPS, UNHARMED, Counters
 from tests.e2e.failover.clients import unnoticed
 from tests.e2e.failover.rig import needs_network, new_name, running, scenario
@@ -37,7 +38,7 @@ def test_every_command_runs_once(cluster, fault):
 
 
 @needs_network
-@scenario(["whole"], ["spread"])
+@scenario(["whole"])
 def test_a_set_beside_a_leader_that_is_cut_off_stays(cluster):
     for command, delay_s in itertools.product(COMMANDS, cluster.size([0.02], [-0.02, 0.02])):
         key = new_name()
@@ -46,8 +47,8 @@ def test_a_set_beside_a_leader_that_is_cut_off_stays(cluster):
 
 @needs_network
 @pytest.mark.parametrize("kind, level", [
-    ("whole", "QUORUM"), ("spread", "LOCAL_QUORUM"), pytest.param("spread", "QUORUM", marks=pytest.mark.long),
-    pytest.param("whole", "LOCAL_QUORUM", marks=pytest.mark.long)])
+    ("spread", "LOCAL_QUORUM"),
+    *long_cases(("whole", "QUORUM"), ("spread", "QUORUM"), ("whole", "LOCAL_QUORUM"))])
 def test_it_also_stays_with_a_replica_in_another_data_centre(tmp_path, kind, level):
     with running(tmp_path, kind, "small", "--replication-factor", "a:3,b:1", nodes=4, dcs=SITES) as cluster:
         cluster.configure("read-consistency", level, "write-consistency", level)

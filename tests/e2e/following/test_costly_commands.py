@@ -51,8 +51,9 @@ def assert_arrived(source, node):
         assert client.pexpiretime(key) == source.pexpiretime(key)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("write", "options"), [
-    (create_bitmaps, ()), (change_one, ()), pytest.param(change_many, (), marks=LONG),
+    (create_bitmaps, ()), pytest.param(change_one, (), marks=LONG), pytest.param(change_many, (), marks=LONG),
     pytest.param(create_bitmaps, ("--cluster-enabled", "yes"), marks=LONG)])
 def test_into_one_node(write, options, source, make_node, follow):
     limit_bytes = (192 if options else 128) << 20

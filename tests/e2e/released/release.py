@@ -78,6 +78,8 @@ class ReleaseCluster(Cluster):
     def is_settled(self, client, state):
         level = "ALL" if len(self.running()) == len(self) else "QUORUM"
         with suppress(redis.RedisError):       # also of a node that still waits to raise its folder
+            if level == "ALL" and client.info("everything").get("repair_partitions_refilling"):
+                return False
             return client.execute_command("KV.GET", "", "LEVEL", level)
         return False
 

@@ -155,7 +155,7 @@ def test_a_single_node_becomes_a_standalone_cluster(release, tmp_path):
         assert_takes_writes(cluster[2])
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_killed_cluster_opens_whole_after_a_reboot(tmp_path):
     expected = unpack(RELEASES[-1], "three-nodes", tmp_path)
     note_boot(tmp_path, b"another boot")

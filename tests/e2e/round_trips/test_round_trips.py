@@ -69,16 +69,24 @@ def test_every_write_command_has_changed_data(history):
     assert history.expected != history.expected_at_time
 
 
-@in_ci_on("node", "cluster")
-@pytest.mark.parametrize("end", [Deployment.kill, Deployment.stop])
-def test_restart(history, deployment, end):
+def check_restart(history, deployment, end):
     deployment.run_on("original")
-    end(deployment)
+    end()
     deployment.run_on("original")
     assert_same(deployment.snapshot(), history.expected)
 
 
 @in_ci_on("node", "cluster")
+def test_kill(history, deployment):
+    check_restart(history, deployment, deployment.kill)
+
+
+@in_ci_on("node")
+def test_stop(history, deployment):
+    check_restart(history, deployment, deployment.stop)
+
+
+@in_ci_on("node")
 def test_restore_into_folders(history, deployment):
     deployment.run_restored("latest", history.backups)
     assert_same(deployment.snapshot(), history.expected)
@@ -98,7 +106,7 @@ def test_restore_into_running_servers(history, deployment):
 
 
 @in_ci_on("node")
-@pytest.mark.parametrize("file", ["exported", "synced"])
+@pytest.mark.parametrize("file", ["exported", pytest.param("synced", marks=pytest.mark.long)])
 def test_import(history, deployment, file):
     deployment.run_empty()
     deployment.tool("import", getattr(history, file), "--to", deployment.url)

@@ -133,6 +133,7 @@ def test_rolling_restart_and_the_return_to_the_leader(tmp_path):
         eventually(lambda: cluster.master() == leader_of(cluster))
 
 
+@pytest.mark.long
 def test_a_master_without_a_quorum_sends_its_clients_away(tmp_path):
     with SentinelCluster(tmp_path, *FEW_PARTITIONS) as cluster:
         master = cluster.master()

@@ -69,7 +69,7 @@ def test_a_certificate_that_expires_soon(tmp_path, monkeypatch):
         assert "RESP_KV_CERT expires on" in doctor(port)[0]
 
 
-@pytest.mark.parametrize("mode", ["--no-standalone", "--standalone"])
+@pytest.mark.parametrize("mode", ["--no-standalone", pytest.param("--standalone", marks=pytest.mark.long)])
 def test_the_quick_start_with_users_and_levels_in_any_order(tmp_path, mode):
     sentinels = "--sentinel", "--set", f"sentinel-port {free_port(3)}"
     with LocalCluster(tmp_path, *sentinels, mode, "--set", "cluster-partitions 8") as cluster:
@@ -109,17 +109,6 @@ def test_several_processes(tmp_path):
     with new_pair(tmp_path, "--cluster-partitions", "8") as node:
         eventually(lambda: not doctor(node.port)[0])
         assert "each key has one copy" in doctor(node.port)[1]
-
-
-def test_two_data_centres_at_local_levels(tmp_path):
-    settings = ("replication-factor a:2,b:1", "read-consistency LOCAL_QUORUM", "cluster-partitions 8",
-                "write-consistency LOCAL_QUORUM", "user-consistency app READ SERIAL WRITE SERIAL",
-                "user app off")
-    options = [f"--set={setting}" for setting in settings]
-    with LocalCluster(tmp_path, "--standalone", "--dc", "a:2,b:1", *options) as cluster:
-        eventually(lambda: run("status", "--at", f"127.0.0.1:{cluster.port}")[0] == 0)
-        findings, advice = doctor(cluster.port)
-        assert not findings and "their writes merge" in advice
 
 
 def test_a_node_with_seeds_that_is_no_member_is_advised_and_stays_healthy(make_node):

@@ -87,7 +87,8 @@ def test_one_port_of_two(both, inputs, tls):
 
 
 @pytest.mark.parametrize("login, cause", [
-    ({"password": "mistyped"}, "wrong password for user default"), ({"user": "nobody"}, "no permissions to")])
+    ({"password": "mistyped"}, "wrong password for user default"),
+    pytest.param({"user": "nobody"}, "no permissions to", marks=LONG)])
 def test_a_rejection_names_its_cause(both, inputs, login, cause):
     with both.entered(tls=False, **login):
         report([mismatch(both, inputs, name, row.rejected, cause) for name, row in ROWS.items()])
@@ -119,6 +120,7 @@ def test_status_works_for_a_user_who_may_not_see_hints(both):
         client.execute_command("ACL SETUSER monitor +kv.hints")
 
 
+@pytest.mark.long
 def test_a_node_is_down_and_then_the_members_change(tmp_path, inputs):
     def change(*words):
         code, said = run("cluster", *words, "--at", site.at())

@@ -182,6 +182,7 @@ def test_again_after_the_first_was_killed(cluster):
     assert until(run, "node 1").startswith("node 1 ended, see ")
 
 
+@pytest.mark.long
 def test_again_with_nothing_to_start_although_a_pid_file_is_lost(cluster):
     cluster.up()
     pid = cluster.pid(2)
@@ -239,6 +240,7 @@ def test_a_node_of_an_older_release_is_named(cluster):
     assert status == 1 and err.startswith("resp-kv: node 2 runs an older resp-kv: stop all nodes")
 
 
+@pytest.mark.long
 def test_a_cluster_that_does_not_become_ready(cluster):
     for wait_s in (0.5, 5, 50):
         status, _, err = ended(cluster.run("--wait", str(wait_s), STAND_IN_NOT_OK="node-3"))
@@ -250,6 +252,7 @@ def test_a_cluster_that_does_not_become_ready(cluster):
                         f"{cluster.folder}/node-3/node.log\n")
 
 
+@pytest.mark.long
 def test_a_signal_while_it_waits(cluster):
     run = cluster.run(STAND_IN_NOT_OK="node-1")
     until(run, "starting")
@@ -257,6 +260,7 @@ def test_a_signal_while_it_waits(cluster):
     assert (status, out, err) == (0, "stopping nodes 1, 2, 3\n", "")
 
 
+@pytest.mark.long
 def test_a_node_that_does_not_stop_is_killed(cluster):
     run = cluster.up(stop_seconds=1, STAND_IN_STUBBORN="node-1")
     pid = cluster.pid(1)
@@ -266,6 +270,7 @@ def test_a_node_that_does_not_stop_is_killed(cluster):
     assert not cluster.answers(1)
 
 
+@pytest.mark.long
 def test_a_second_ctrl_c_kills_at_once(cluster):
     run = cluster.up(stop_seconds=1000, STAND_IN_STUBBORN="node-1")
     run.send_signal(signal.SIGINT)
@@ -286,6 +291,7 @@ def test_a_port_of_another_program(cluster, offset, what):
     assert not (cluster.folder / "cluster.json").exists()      # other ports can be asked for now
 
 
+@pytest.mark.long
 def test_a_node_starts_without_a_port_for_cluster_clients_if_that_is_taken(cluster):
     with socket.create_server(("127.0.0.1", cluster.port + 5001)):
         ended(cluster.up(), signal.SIGTERM)
@@ -293,6 +299,7 @@ def test_a_node_starts_without_a_port_for_cluster_clients_if_that_is_taken(clust
             for number in (1, 2)] == [True, False]
 
 
+@pytest.mark.long
 def test_two_at_the_same_moment(cluster):
     first = cluster.run("--wait", "100", STAND_IN_NOT_OK="node-1")
     until(first, "starting")
@@ -358,6 +365,7 @@ def test_a_node_is_what_is_installed_and_not_what_lies_around(tmp_path):
     assert run.stderr.startswith("resp-kv: command line, --port: 'port x': argument couldn't")
 
 
+@pytest.mark.long
 def test_nohup_keeps_it_when_the_terminal_closes(cluster):
     before = signal.signal(signal.SIGHUP, signal.SIG_IGN)      # inherited, as from nohup
     try:

@@ -333,6 +333,9 @@ def export(
     ] = "redis://127.0.0.1:6379",
     match: Annotated[
         str | None, typer.Option("--match", metavar="PATTERN", help="Keys, such as user:*")] = None,
+    scan: Annotated[
+        bool, typer.Option("--scan", help="Needs no disk at the nodes, but can split transactions.")
+    ] = False,
     as_json: Json = False,
 ) -> None:
     """Export a running node or cluster to one RDB file.
@@ -342,7 +345,7 @@ def export(
     from resp_kv.cli.transfer import exporting
 
     check_file(file)
-    count = exporting.export(source, file, match)
+    count = exporting.export(source, file, match, scan)
     tell(as_json, {"keys": count, "file": file}, f"{count} keys are in {file}")
 
 

@@ -1,13 +1,16 @@
 """`resp-kv export`: backups as files of the form of dump.rdb (rdb_file.py).
 
-Clients go on meanwhile. A small key is as it was when it was read, and a large one is read in portions
+Clients go on meanwhile. The keys come from the dump that SYNC gives, so no transaction is split. Without one
+they are scanned: a small key is then as it was when it was read, and a large one is read in portions
 (large/scanning.py). The file does not depend on the nodes that it came from: it goes into a cluster of
 another size, into one database, or into a Redis.
 """
 
+import os
 import sqlite3
 import sys
 from functools import partial
+from typing import Any
 
 from redis import RedisError
 
@@ -15,16 +18,20 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape, progress, say
 from resp_kv.cli.transfer import rdb_file
 from resp_kv.cli.transfer.batches import for_each_batch, scan
+from resp_kv.cli.transfer.file_reader import FileText
 from resp_kv.cli.transfer.interrupts import Interrupted, interruptible
 from resp_kv.cli.transfer.libraries import read_libraries
 from resp_kv.cli.transfer.lost_masters import await_masters
 from resp_kv.cli.transfer.own_values import read_own_values
 from resp_kv.cli.transfer.pipeline import Pipeline
 from resp_kv.cli.transfer.servers import Server
+from resp_kv.cli.transfer.syncing import NoDump, fetched_dump
+from resp_kv.pattern import matches
 from resp_kv.rdb.content import Unreadable
+from resp_kv.rdb.versions import VERSION
 
 
-def export(url, path, match=None):
+def export(url, path, match=None, scans=False):
     """What a node or cluster holds, or one database of it, into a file; how many keys."""
     source = Server(url)
     try:
@@ -33,7 +40,8 @@ def export(url, path, match=None):
         if not source.is_resp_kv:
             raise Failure(f"{source.name} is a Redis, which writes such files itself: redis-cli --rdb FILE")
         with interruptible(), rdb_file.written(path) as writer, progress("exporting"):
-            export_all(source, writer, match)
+            if scans or not export_dump(source, writer, match):
+                export_scanned(source, writer, match)
     except (RedisError, OSError, sqlite3.Error) as error:
         raise Failure(f"stopped: {error}; {escape(path)} was not written") from None
     except Interrupted as interrupt:
@@ -45,7 +53,30 @@ def export(url, path, match=None):
     return writer.keys
 
 
-def export_all(source, writer, match):
+def export_dump(source: Server, writer: Any, match: str | None) -> bool:
+    """Return False, with a warning and with nothing written, if the source gives no dump."""
+    try:
+        with fetched_dump(source, writer.folder) as file:
+            copy_dump(rdb_file.RdbFile(f"the dump of {source.name}", FileText(file)), writer, source.database,
+                      None if match is None else os.fsencode(match))
+    except NoDump as error:
+        say(f"resp-kv: warning: SYNC has failed, so the keys are scanned, and the file can have half of a "
+            f"transaction: {error}", file=sys.stderr)
+        return False
+    return True
+
+
+def copy_dump(dump: Any, writer: Any, wanted: int | None, pattern: bytes | None) -> None:
+    """The values of a dump in a later RDB version are encoded anew. Those that are wanted may not need it."""
+    for database, value in dump.entries(lambda _: None, with_payloads=True):
+        if database is None:
+            writer.library(value)
+        elif wanted in (None, database) and (pattern is None or matches(pattern, value.key)):
+            export_batch(writer, database, [value.decoded() if dump.version > VERSION else value])
+    dump.check_end(dump.reader.at)
+
+
+def export_scanned(source, writer, match):
     await_masters(source)
     for code in read_libraries(source):
         writer.library(code)

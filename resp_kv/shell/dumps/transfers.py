@@ -82,7 +82,7 @@ class Transfer:
                     self.server.node.host.close_client(self.client)
         elif isinstance(error, OSError):
             raise OSError(f"the data folder of this node cannot hold it ({error.strerror}). "
-                          "Ask another node, or use `resp-kv export`")
+                          "Ask another node, or use `resp-kv export --scan`")
         else:
             raise OSError(str(error) if is_expected else "internal error, see the server's log")
 

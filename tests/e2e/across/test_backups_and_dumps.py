@@ -163,7 +163,7 @@ def test_dumps(cluster, node, tmp_path, count):
         dumps.append((0, dump(cluster[0], tmp_path / "last.rdb")))
     for acknowledged, path in dumps:
         check_whole(load(node, "import", path), acknowledged)
-    load(node, "import", tmp_path / "export.rdb")
+    check_whole(load(node, "import", tmp_path / "export.rdb"), 0)
 
 
 @pytest.mark.parametrize("is_thorough", [False, pytest.param(True, marks=pytest.mark.long)])

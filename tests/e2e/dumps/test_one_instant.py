@@ -53,15 +53,17 @@ def check_dumps(nodes, path, rounds):
             acknowledged = max(counts)
             total, count = sum_and_count(dump(node, path))
             assert total == 0 and count >= acknowledged
+        export(f"redis://127.0.0.1:{node.port}/{DATABASE}", str(path.with_name("export.rdb")))
+        assert sum_and_count(path.with_name("export.rdb"))[0] == 0
 
 
 def test_one_node(node, tmp_path):
     check_dumps([node, node], tmp_path / "dump.rdb", 2)
 
 
-def test_the_check_fails_for_an_export_which_is_no_snapshot(node, tmp_path):
+def test_the_check_fails_for_an_export_that_scans(node, tmp_path):
     def is_torn():
-        export(f"redis://127.0.0.1:{node.port}/{DATABASE}", str(tmp_path / "export.rdb"))
+        export(f"redis://127.0.0.1:{node.port}/{DATABASE}", str(tmp_path / "export.rdb"), scans=True)
         return sum_and_count(tmp_path / "export.rdb")[0] != 0
 
     with transferring([node]):

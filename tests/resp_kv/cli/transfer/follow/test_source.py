@@ -7,7 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from resp_kv.cli.transfer.follow.source import spool, stream, wire
+from resp_kv.cli.transfer import wire
+from resp_kv.cli.transfer.follow.source import spool, stream
 from resp_kv.cli.transfer.follow.source.link import Feed
 from resp_kv.cli.transfer.follow.source.timeline import Timeline
 from resp_kv.resp.encoding import encoded_commands

@@ -21,7 +21,7 @@ REAL_PROCESSES = "e2e/"
 
 # How the paths begin where each case of a test has a cluster, a random history or large values of its own.
 SAMPLED = (
-    "fuzz/", "model/", "property/", "sim/",
+    "fuzz/", "property/", "sim/",
     "cluster/commits/", "cluster/paging/", "cluster/repair/", "cluster/shipping/",
     "engine/test_large_",
     "resp_kv/commands/hashes/test_field_expiry", "resp_kv/commands/json/test_limits.py",

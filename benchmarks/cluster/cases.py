@@ -6,7 +6,7 @@
 
 from dataclasses import dataclass
 
-LEVELS = ("ONE", "QUORUM", "ALL")
+LEVELS = ("ONE", "QUORUM", "SERIAL", "ALL")
 PIPELINES = (1, 16)
 CLIENTS, VALUE_BYTES = 50, 100
 

@@ -7,7 +7,7 @@ does hits both alike; what is printed are medians over the rounds, ratios those 
                 again: copies that a level did not wait for, flush and compaction are part of it
                 what they do without load counts too and is printed first: the slower the
                 machine, the more of it falls on each operation
-    levels      ONE, QUORUM, ALL: the nodes' write-consistency and read-consistency
+    levels      ONE, QUORUM, SERIAL, ALL: the nodes' write-consistency and read-consistency
 
 ROUNDS and N (operations at P=1; deeper pipelines get five times as many) may come from the
 environment: `make bench-cluster ROUNDS=7 N=100000`. The clients are described in cases.py.

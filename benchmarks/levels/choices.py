@@ -14,7 +14,7 @@ class Choice(NamedTuple):
 
     @property
     def command(self) -> str:
-        """The command that chooses it for a connection. No directive can choose SERIAL."""
+        """The command that chooses it for a connection."""
         return f"KV.CONSISTENCY READ {self.read} WRITE {self.write}"
 
 

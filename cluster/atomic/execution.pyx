@@ -55,6 +55,7 @@ from cluster.quorum import levels as level_codes
 from cluster.quorum.failure import Failure, as_failure, refusal
 from cluster.quorum.levels import BadLevel, is_majority, overwriting_read_level
 from cluster.quorum.need cimport Need
+from cluster.requests.reads cimport SHOWS_ANY
 from cluster.versions.causal import settled
 from cluster.versions.hlc cimport LOGICAL_BITS, Clock
 from cluster.versions.version cimport Version
@@ -536,7 +537,7 @@ cdef class Execution(Proposer):
             self.shares_reads = True
 
     cdef int read_flags(self) except -1:
-        return self.levels.flags | (0 if self.leader is None else STRICT)
+        return self.levels.flags | (SHOWS_ANY * self.task.shows_any if self.leader is None else STRICT)
 
     def has_shared_read(self, bytes key):
         """Return whether a shared read lets the present run take a stored key from this node's replica."""

@@ -1,9 +1,9 @@
 """The View of a command whose writes become an entry of a commit log.
 
 An entry is never stamped again, and plain writes of the same keys go around the log. So a logged run notes
-what it has looked at (`Overlay.valued`), and which young plain writes it was shown (seen_writes.pyx). It is
-enough to have looked at a key (SETNX, EXISTS, WATCH) for its write to be causal: replicas can then tell that
-the command has missed a plain SET, which is stamped again (storage/replica.pyx).
+what it has looked at (`Overlay.valued`), and which unsettled plain writes it was shown (seen_writes.pyx). It
+is enough to have looked at a key (SETNX, EXISTS, WATCH) for its write to be causal: replicas can then tell
+that the command has missed a plain SET, which is stamped again (storage/replica.pyx).
 
 Its Source is a LeaderSource, so `find` decodes nothing unless versions have to be merged.
 """
@@ -13,10 +13,10 @@ from cluster.atomic.sources cimport LeaderSource
 from cluster.atomic.view import FLUSH_NOT_LOGGED
 from cluster.bus.key_filter cimport filter_of
 from cluster.bus.work cimport FILTERED, Work
-from cluster.commits.seen_window import EXTRA_MS
 from cluster.errors import StoreError
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, WHOLE, unit_of
 from cluster.quorum.plan cimport Plan
+from cluster.settling.settled cimport EXTRA_MS, SEEN_MS, applies_to, is_plain_actor
 from cluster.storage.flush_records cimport flush_key
 from cluster.storage.missed_writes cimport horizon_in, missed_in, missed_range, with_write_kept
 from cluster.storage.store cimport FOUND, PENDING
@@ -32,7 +32,6 @@ from cluster.versions.version cimport Version
 from cluster.versions.writers import LOCAL_NAME_BIT
 from libc.stdint cimport uint8_t, uint64_t
 
-cdef uint64_t seen_extra_ms = EXTRA_MS
 cdef uint64_t local_name_bit = LOCAL_NAME_BIT
 
 
@@ -96,11 +95,14 @@ cdef class LoggedView(View):
         """A logged run is shown the version of a stored key with this dot; hlc 0 if there is none."""
         cdef Coordinator coordinator = self.coordinator
         self.note_use(key)
-        if actor & (1 | LOG_ACTOR | LOCAL_LOG_ACTOR) or not needs_receipt(self, hlc):
+        if not hlc or not is_plain_actor(actor):
             return 0
-        if hlc == coordinator.replica.swept_hlc[<uint8_t>key[DATABASE_AT]] or (
-                actor == coordinator.roster.actor and coordinator.writes.is_settled(key, hlc)) or (
-                coordinator.replica.staged_hlc(key) == hlc):
+        if (self.leader.log.is_local or not applies_to(coordinator.settled, key)) and (
+                hlc == coordinator.replica.swept_hlc[<uint8_t>key[DATABASE_AT]]
+                or not needs_receipt(self, hlc)):
+            return 0
+        if coordinator.settled.has_write(coordinator.roster.plan_of(key).partition, key, len(key), hlc, actor,
+                                         True) or coordinator.replica.staged_hlc(key) == hlc:
             return 0
         self.overlay.seen_writes = self.overlay.seen_writes or {}
         self.overlay.seen_writes[key] = hlc, actor
@@ -220,7 +222,7 @@ cdef inline bint needs_receipt(View view, uint64_t hlc) except -1:
     """Return whether a plain write is so young that the log may still be asked about it."""
     cdef uint64_t end_ms = (hlc >> LOGICAL_BITS) + SEEN_MS + 2 * view.clock.drift_ms_max
     cdef uint64_t now_ms = view.clock.now_ms
-    return now_ms <= end_ms or (now_ms <= end_ms + seen_extra_ms and (
+    return now_ms <= end_ms or (now_ms <= end_ms + EXTRA_MS and (
         view.coordinator.logs.seen_window.logged_extra_ms != 0))
 
 

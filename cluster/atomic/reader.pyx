@@ -7,6 +7,7 @@ from cluster.bus.wire cimport INTENT, SOLE
 from cluster.errors import StoreError
 from cluster.quorum.failure import Failure, as_failure, refusal
 from cluster.quorum.levels import BadLevel
+from cluster.quorum.outcome import UNSETTLED
 from cluster.requests.request cimport Sink
 from cluster.versions.causal import Copy
 from cluster.versions.state cimport State, from_record, merge
@@ -99,6 +100,9 @@ cdef class KeyReader:
         if not request.succeeded:
             self.not_begun = request.not_begun
             self.read_failed(request.text)
+            return
+        if request.is_unsettled:
+            self.read_failed(UNSETTLED)
             return
         plan = request.plan
         if key in self.keys and plan.mine >= 0 and not request.tally.acks >> plan.mine & 1 and not (

@@ -7,19 +7,20 @@ write's node would store it again although a command has built on it. So the com
     a receipt           under the write's stamp. It outlasts later writes of the key, so a node that has lost
                         the coordinator of its write can find out whether that has taken effect
 
-A leader does that once for each write that is younger than SEEN_MS. It leaves out its own clients' writes
-once it has brought them to success itself, so clients that go to the key's coordinator pay nothing. It also
-leaves out what would take more than half of the write limit, so that no command fails for what it has read.
-With several data centres, it goes on for longer than SEEN_MS (commits/seen_window.py).
+A leader does that once for each write that it does not know to be settled (cluster/settling/settled.pyx). In
+the log of a data centre, in a whole database and at cluster version 4, it stops when the write is SEEN_MS
+old. It leaves out what would take more than half of the write limit, so that no command fails for what it has
+read. With several data centres, SEEN_MS is prolonged (commits/seen_window.py).
 """
 
 from cluster.atomic.command_state cimport version_of
 from cluster.atomic.execution cimport Execution
-from cluster.atomic.logged_view cimport SEEN_MS
 from cluster.atomic.receipts cimport RECEIPT_MS, receipt_key
 from cluster.bus.roster cimport Roster
 from cluster.commits.leader cimport VERSION_BYTES, Entry
 from cluster.commits.logs cimport CommitLogs
+from cluster.placement.keys cimport DATABASE_AT
+from cluster.settling.settled cimport SEEN_MS, is_plain_actor
 from cluster.storage.missed_writes cimport missed_in, range_key, range_start
 from cluster.versions.fields cimport Dot
 from cluster.versions.hlc cimport LOGICAL_BITS
@@ -43,8 +44,7 @@ cdef int log_seen_writes(View view) except -1:
     cdef Version write
     view.overlay.seen_writes = None
     for key, dot in seen.items():
-        if dot in logs.seen_writes or dot in logs.older_seen_writes or (
-                not (<Execution>view.execution).is_in_scope(key)):
+        if is_logged_lately(logs, key, dot) or not (<Execution>view.execution).is_in_scope(key):
             continue
         receipt = receipt_of(view.coordinator.roster, key, dot[0], dot[1])
         write = None if key in written else version_of(
@@ -63,9 +63,20 @@ cdef int log_seen_writes(View view) except -1:
 
 
 cdef int note_logged(View view) except -1:
-    """The entries of a run are complete, so later commands need not log the same writes."""
+    """The entries of a run are complete, so later commands need not log the same writes, and reads may
+    show them."""
+    cdef bytes key
     (<CommitLogs>view.coordinator.logs).seen_writes.update(view.overlay.seen_writes.values())
+    for key, (hlc, actor) in view.overlay.seen_writes.items():
+        if is_plain_actor(actor) and not view.leader.log.is_local:
+            view.coordinator.settled.confirm(key, len(key), hlc, actor)
     return 0
+
+
+cdef bint is_logged_lately(CommitLogs logs, bytes key, tuple dot) except -1:
+    """The dot of a flush is that of many keys, each of which is logged by itself."""
+    return (dot in logs.seen_writes or dot in logs.older_seen_writes) and (
+        dot[0] != logs.coordinator.replica.swept_hlc[<unsigned char>key[DATABASE_AT]])
 
 
 def was_seen(View view, bytes key, uint64_t hlc, uint64_t actor):

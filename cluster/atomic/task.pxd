@@ -18,6 +18,7 @@ cdef class Task(Sink):
     cdef public Py_ssize_t pair_bytes_max, siblings_max
     cdef public uint32_t waited_ms
     cdef public bint claims_keys, gathers, is_impatient, is_noted, reads_committed, runs_script
+    cdef public bint shows_any             # without a log, it does not insist on settled versions
     cpdef run(self, View view)
     cpdef list further_reads(self)
     cpdef bint is_wanted(self) except -1

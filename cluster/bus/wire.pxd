@@ -33,6 +33,8 @@ cdef enum Kind:
     VOTE = 118             # v   elect the sender                      -> w
     VOTED = 119            # w
     LOAD = 117             # u   how many commands the sender gets (affinity.py)
+    SETTLED_YET = 121      # y   answer when this write has ended       -> z
+    SETTLED = 122          # z   which writes of the sender are settled (settling/reports.pyx)
     STANDING = 114         # r   which replicas are behind, or slow
 
 cpdef enum:                # flags
@@ -59,6 +61,9 @@ cpdef enum:                # flags
     AWAITED = 16           # of one blind version: its client still waits, so it can be stamped again
     PASSES_PINS = 4        # of such a version: it cannot go on in the commit log, so no pin turns it down
     DELEGATED = 16         # of a forwarded write and its outcome: the coordinator may stamp it again
+    ONCE = 8               # of a write at SERIAL, also forwarded: only the log may stamp it again
+    VOUCHED = 2            # of a version: its replica knows that it is settled
+    ANNOUNCES = 1          # of a sweep: delete nothing yet, but hold the commands of the database
     WAS_MISSED = 1         # of an outcome: a command that has not seen the write has overtaken it
 
 cpdef enum:                # status

@@ -172,7 +172,7 @@ cdef int check_frame(const Frame* frame) except -1:
     if kind == WRITE or kind == FORWARD:
         check_key(frame)
         check_version(frame, kind == FORWARD)
-    elif kind == READ or kind == EXECUTE:
+    elif kind == READ or kind == EXECUTE or kind == SETTLED_YET:
         check_key(frame)
     elif kind == VERSION:
         need(status in (APPLIED, REFUSED, NOTHING, STALE, SAME))
@@ -216,6 +216,8 @@ cdef int check_frame(const Frame* frame) except -1:
              and frame.header.member < MEMBERS_MAX)
     elif kind == RELAY_REPORT:
         need(frame.key_bytes % 8 == 0 and frame.body_bytes % 8 == 0)
+    elif kind == SETTLED:
+        need(frame.header.since == 0 and frame.body_bytes % 16 == 0)
     elif kind == LOAD:
         need(frame.header.since == 0 and frame.body_bytes == 0)
     elif kind == CONSULT or kind == CONSULTED:

@@ -77,6 +77,7 @@ class Election:
         self.ask_ms: dict[int, int] = {}                       # member -> when it is asked next
         self.unable: dict[int, str] = {}
         self.rivals: dict[int, int] = {}                       # member -> the term that it has asked for last
+        self.yielding: set[int] = set()                        # see `note_claim`
         self.rival_ms = 0                                      # when any of them has asked last
         self.target, self.target_until_ms = -1, 0
         self.hidden_until_ms = 0                               # only other replicas reach the leader
@@ -169,6 +170,18 @@ class Election:
         role = self.leader.role
         is_trying = role is Role.LEADER or (role is Role.CANDIDATE and self.waiters)
         return bool(self.leader.holds_lease() or (is_new and is_trying))
+
+    def note_claim(self, rival: int) -> None:
+        """This node has told a rival that it is about to lead. If both say so at once, the one that ranks
+        behind gives way. Otherwise each would send its commands to the other."""
+        if self.term and rival in self.plan.replicas[self.plan.mine + 1:]:
+            self.yielding.add(rival)
+
+    def is_new_at_distance(self) -> bool:
+        """Return whether this node has just been elected by distant replicas. It does not hand over yet: the
+        commands that have waited for it have no time for a second election."""
+        return self.leader.role is Role.LEADER and self.env.monotonic_ms < self.began_ms + self.length_ms(
+            timers.INTERIM) and self.roster.distance_at(self.plan, self.leader.level) != 0
 
     def tick(self) -> None:
         if not self.roster.is_patient(self.plan):
@@ -357,7 +370,7 @@ class Election:
             self.began_ms = self.env.monotonic_ms
         counter = max((above >> MEMBER_BITS) + 1, (self.term >> MEMBER_BITS) + 1, self.env.clock.now_ms)
         self.term, self.since = counter << MEMBER_BITS | self.roster.me, self.plan.since
-        self.ballots, self.ask_ms, self.unable = {}, {}, {}
+        self.ballots, self.ask_ms, self.unable, self.yielding = {}, {}, {}, set()
 
     def ask(self, member: int) -> bool:
         accepted, last = (self.log.accepted, self.log.last) if self.log.may_vote else (0, 0)
@@ -452,7 +465,10 @@ class Election:
         # The voter may hear of a death a moment later. It would then win, and soon have to hand over.
         notice_ms = min(self.roster.distance_at(plan, self.leader.level), timers.DEPUTY.near_ms)
         is_hidden = is_hidden and self.env.monotonic_ms >= self.began_ms + notice_ms
-        if (holder == voter or is_hidden) and plan.replicas.index(voter) < plan.readable:
+        if holder == voter and voter in self.yielding:
+            self.yielding.remove(voter)
+            self.ask_ms[voter] = self.env.monotonic_ms + 1
+        elif (holder == voter or is_hidden) and plan.replicas.index(voter) < plan.readable:
             self.redirect(voter)
         else:
             self.ask_ms[voter] = self.env.monotonic_ms + min(left_ms, LOOK_AGAIN_MS) + 1

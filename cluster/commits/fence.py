@@ -19,7 +19,7 @@ The write's coordinator asks again until the replica counts. A term is closed wh
 entries complete, as it does after such an election. So a partition with only plain commands has no leader.
 
 Where no election is possible but the write can meet its level, availability comes first: with fallbacks, and
-while a replica that has lost its disk would be needed for a majority.
+while a replica that has lost its disk would be needed for a majority. A write at SERIAL fails instead.
 """
 
 from typing import Any
@@ -45,7 +45,8 @@ class Fence:
         self.deputy_ms: dict[int, int] = {}                    # group -> when this node may campaign
         self.relays: dict[tuple[bytes, int, int], Relay] = {}  # by stored key, stamp and term
 
-    def judge(self, plan: Any, is_local: bool, key: bytes, hlc: int, is_awaited: bool) -> int:
+    def judge(self, plan: Any, is_local: bool, key: bytes, hlc: int, is_awaited: bool,
+              is_serial: bool) -> int:
         """Return whether this replica COUNTS for a plain write that it has stored, although the leader may
         not have heard of it, or UNDECIDED or VETO. `is_awaited` says that the write needs this replica."""
         if (former := self.awaited_election(plan, is_local)) is not None:
@@ -53,7 +54,7 @@ class Fence:
             return UNDECIDED
         leader = self.logs.leaders[2 * plan.partition + is_local]
         log, member = leader.log, member_in(leader.log.promised)
-        if leader.election.is_leader_hidden() or self.is_waived(plan, leader.election):
+        if leader.election.is_leader_hidden() or (self.is_waived(plan, leader.election) and not is_serial):
             return COUNTS                  # the replicas that reach a hidden leader hold the write back
         if not log.is_undecided:
             if self.roster.is_busy_elsewhere(member, key):

@@ -8,6 +8,7 @@ from cluster.quorum.plan cimport Plan
 from cluster.requests.request cimport Course, Request
 from cluster.requests.write cimport Write
 from cluster.requests.writes cimport Writes
+from cluster.settling.settled cimport Settled
 from cluster.versions.state cimport State
 from cluster.versions.version cimport Version
 from libc.stdint cimport uint32_t, uint64_t
@@ -38,6 +39,7 @@ cdef class Leader:
     cdef Environment env
     cdef Roster roster
     cdef Writes writes
+    cdef Settled settled
     cdef readonly ReplicaLog log
     cdef readonly int level                # QUORUM or LOCAL_QUORUM
     cdef readonly Plan plan                # under which it was elected
@@ -91,6 +93,7 @@ cdef class Entry(Course):
     cdef dict patches                      # index among them -> patch, or None (patched_entries.pyx)
     cdef Py_ssize_t staged_count           # the rest are items, which their WorkingCopy shows to commands
     cdef uint64_t began_ms
+    cdef uint64_t proposed_hlc             # later entries have only later stamps
     cdef uint64_t granted_ms               # the shortest leader lease among the answers so far, or 0
     cdef Proposer proposer
     cdef bint is_pop                       # it only takes elements away

@@ -87,7 +87,8 @@ cdef class Leader:
     the followers have to be told: {group: None for its progress, or (plan, term, complete index, whether no
     entry is left) if it has resigned}."""
 
-    def __init__(self, Writes writes, ReplicaLog log, int level, dict notices):
+    def __init__(self, Writes writes, Settled settled, ReplicaLog log, int level, dict notices):
+        self.settled = settled
         self.writes, self.env, self.roster = writes, writes.env, writes.roster
         self.log, self.level, self.notices = log, level, notices
         self.queue, self.staged = [], {}
@@ -233,6 +234,7 @@ cdef class Leader:
         for change in entry.changes:
             request.hlc = max(request.hlc, change.hlc)
             entry.size += len(change.key) + len(change.value) + VERSION_BYTES
+        entry.proposed_hlc = self.env.clock.last
         entry.request, entry.head.index = request, self.complete + len(self.queue) + 1
         return 0
 
@@ -272,6 +274,8 @@ cdef class Leader:
             self.unstage(entry)
             self.check_drained()
             self.log.trim(self.term, self.complete)
+            if not self.log.is_local:
+                self.settled.note_complete(entry.plan, entry.proposed_hlc)
             if self.queue and (<Entry>self.queue[0]).lacking:
                 self.resend_oldest()
             if not self.queue and not self.has_notice:

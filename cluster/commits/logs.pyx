@@ -119,7 +119,8 @@ cdef class CommitLogs(FrameHandler):
             log = ReplicaLog(self.slots, group, not self.has_lost_disk or self.roster.me in plan.newcomers,
                              self.stored_terms.pop(group, (0, None)))
             leader = self.leaders[group] = self.by_group[group] = Leader(
-                self.coordinator.writes, log, LOCAL_QUORUM if log.is_local else QUORUM, self.notices)
+                self.coordinator.writes, self.coordinator.settled, log,
+                LOCAL_QUORUM if log.is_local else QUORUM, self.notices)
             leader.election = Election(self, leader)
             leader.log.named_leader = (
                 &self.coordinator.leases.grantor.given[plan.partition].leaders[group & 1])

@@ -13,8 +13,7 @@ EXTRA_MS. A leader may rely on that only if all earlier leaders have kept to it,
 from typing import Any
 
 from cluster.placement.document import Document
-
-EXTRA_MS = 6000
+from cluster.settling.settled import EXTRA_MS
 
 
 class SeenWindow:

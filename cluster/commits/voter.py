@@ -46,8 +46,10 @@ class Voter:
             self.send(Vote.OTHER_PLAN)
         elif forgotten_ms > 0:
             self.send(Vote.LEASED, lease_left_ms=forgotten_ms)
-        elif not is_preferred and plan.is_read_here and self.election.is_active():
+        elif (not is_preferred or self.election.is_new_at_distance()) and plan.is_read_here and (
+                self.election.is_active()):
             self.send(Vote.LEASED, holder=self.roster.me + 1)
+            self.election.note_claim(self.member)
             if self.leader.role is Role.LEADER and not self.leader.complete:
                 self.election.establish()          # plain writes may wait for that at the candidate
         elif (better := self.better_than_candidate(plan)) >= 0:

@@ -25,6 +25,7 @@ cdef struct Held:              # by this node, of one partition, from each of it
     bint used                  # by a command since the last request
     uint64_t wanted_ms         # until then it is asked for
     uint64_t asked_ms          # when it was asked for last
+    uint64_t refused_hlc       # when this node has last refused a write, or 0
     Promises alone             # as the holder
     Promises beside            # for reading only, beside the holder
     bint shares                # that is what it asks for
@@ -72,6 +73,7 @@ cdef class Holder:
     cdef int mark_written(self, Plan plan, const Frame* frame) except -1
     cdef int next_beat(self) noexcept
     cdef int drop(self, int partition) noexcept
+    cdef int note_refusal(self, int partition) noexcept
     cdef int begin_anew(self, Promises* promises) noexcept
     cdef int doubt(self, list changes) except -1
     cdef int tick(self) except -1

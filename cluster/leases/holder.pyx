@@ -193,14 +193,16 @@ cdef class Holder:
 
     cdef int mark(self, Plan plan, bytes key, uint32_t replicas, uint32_t beat) except -1:
         """These had nothing that this node has not; they were asked at that `beat`. It counts where most
-        replicas are among them, and this one."""
+        replicas are among them, and this one. A write that this node has refused may reach them later, and
+        succeed, so nothing counts until a proof has passed the refusal."""
         if plan.mine < 0 or not replicas >> plan.mine & 1 or 2 * bits(replicas) <= plan.count:
             return 0
         if not self.wanted or not plan.may_lease or not 0 < beat <= self.beat:
             return 0
         self.held[plan.partition].used = True
         if self.held[plan.partition].wanted_ms and not self.is_proved(plan):
-            self.marks.put(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), beat, replicas)
+            if self.held[plan.partition].refused_hlc <= self.replica.verified[plan.partition]:
+                self.marks.put(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), beat, replicas)
             self.marked, self.uses_marks = self.marked + 1, 2
         return 0
 
@@ -240,6 +242,12 @@ cdef class Holder:
             self.begin_anew(&self.held[partition].alone)
         return 0
 
+    cdef int note_refusal(self, int partition) noexcept:
+        """`drop` for a write that goes on without this node."""
+        if partition >= 0 and self.partitions:
+            self.held[partition].refused_hlc = self.env.clock.last + 1
+        return self.drop(partition)
+
     cdef int begin_anew(self, Promises* promises) noexcept:
         cdef int i
         self.dropped_beat = self.beat
@@ -250,7 +258,7 @@ cdef class Holder:
     def drop_all(self):
         """It has not deleted a whole database."""
         for partition in range(self.partitions):
-            self.drop(partition)
+            self.note_refusal(partition)
 
     cdef int doubt(self, list changes) except -1:
         """A replica has versions of these keys that this node had not seen: the next command asks a

@@ -144,7 +144,7 @@ def is_answered_alone(code, wanted, count, is_spread, elsewhere=()):
     their LOCAL_QUORUM writes would have to wait for."""
     if code in LOCAL and any(is_leased(majority(mask), count) for mask in elsewhere):
         return False
-    if count < 3 or code == SERIAL or (is_spread and (
+    if count < 3 or (is_spread and (
             code == EACH_QUORUM or (code in LOCAL and not is_leased(wanted, count)))):
         return False
     return wanted <= count // 2 + 1

@@ -25,6 +25,7 @@ NO_LEADER = refusal("NOQUORUM no majority of the key's replicas elected a leader
 TOO_FEW_VOTERS = refusal("NOQUORUM a replica of the key may have lost writes, and waits for one that is "
                          "down: see resp-kv status")
 LEADER_CHANGES = refusal("TIMEOUT the key is changing its leader", Cause.TRY_AGAIN)
+UNSETTLED = refusal("TIMEOUT a write of this key has not ended")
 NOT_MERGEABLE = refusal("NOQUORUM most replicas of the key are down, and fallbacks serve only commands whose "
                         "effects merge", Cause.NOT_MERGEABLE)
 HALTED = refusal("CLUSTERDOWN this node has halted after an internal error: use another one, and restart it")
@@ -108,8 +109,7 @@ def not_relayed(roster, request):
 
 def write_unfinished(roster, request):
     """A read has waited in vain for the end of the write that it has found."""
-    return too_late(f"a write of the key at {roster.name_of(request.target)} did not end", roster,
-                    request.timeout_ms, request.level, False, [])
+    return too_late("a write of the key did not end", roster, request.timeout_ms, request.level, False, [])
 
 
 def too_late(what, roster, timeout_ms, level, writing, silent):

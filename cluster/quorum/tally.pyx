@@ -31,8 +31,9 @@ cdef class Tally:
 
     cpdef bint enough(self) noexcept:
         """Whether the client may be told. A hint counts like the replica it is for, but only beside a replica
-        that has the write itself, except at level ANY."""
-        if self.bound:                     # hints do not make up for who has to hear of it
+        that has the write itself, except at level ANY. No hint counts while the replicas that have answered,
+        or are still asked, can meet the level: one of them may yet object."""
+        if self.bound or not self.hinted or self.need.possible(self.acks, self.open):
             return self.need.met(self.acks & ~self.bound)
         return self.need.met(self.acks | self.hinted) and (self.acks != 0 or self.need.hint_counts)
 

@@ -4,6 +4,7 @@ from cluster.bus.wire cimport Frame, Header
 from cluster.environment cimport Environment
 from cluster.leases.leases cimport Leases
 from cluster.requests.sweeps cimport SweepHolds
+from cluster.settling.settled cimport Settled
 from cluster.storage.replica cimport Replica
 from cluster.versions.hlc cimport Clock
 from libc.stdint cimport uint32_t, uint64_t
@@ -14,6 +15,7 @@ cdef class Answers:
     cdef Environment env
     cdef Replica replica
     cdef Leases leases
+    cdef Settled settled
     cdef SweepHolds sweep_holds
     cdef Clock clock
     cdef object behind, again

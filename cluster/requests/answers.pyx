@@ -13,9 +13,9 @@ from functools import partial
 
 from cluster.bus.headers cimport WriteHeader, clear_header, take_header
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, DRIFTED, EXECUTE, HINT, HINTED, INSISTS, INTENT,
-    LAST_ROUND, MISSED, NOTHING, PASSES_PINS, QUIET, READ, REFUSED, REPLY, SAME, STALE, SUPERSEDED, SWEEP,
-    TOMBSTONE, VERSION, WRITE, Header, make_frame, row_in, versions_in, zero,
+    ACKNOWLEDGE, ANNOUNCES, APPLIED, AWAITED, BESIDE, BUNDLE, DRIFTED, EXECUTE, HINT, HINTED, INSISTS, INTENT,
+    LAST_ROUND, MISSED, NOTHING, PASSES_PINS, QUIET, READ, REFUSED, REPLY, SAME, STALE, STRICT, SUPERSEDED,
+    SWEEP, TOMBSTONE, VERSION, VOUCHED, WRITE, Header, make_frame, row_in, versions_in, zero,
 )
 from cluster.errors import StoreError
 from cluster.leases.bypasses cimport BYPASSED
@@ -25,6 +25,7 @@ from cluster.leases.grants cimport ANYBODY
 from cluster.leases.holder cimport count_write
 from cluster.quorum.plan cimport Plan
 from cluster.requests.known_values cimport is_offered
+from cluster.settling.settled cimport applies_to
 from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.row cimport Row, newest_in
@@ -33,17 +34,20 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
 
 from cluster.placement.keys import hint_key
+from cluster.quorum import levels
 from cluster.requests.comparing import ComparisonAnswer
 from cluster.versions.state import DamagedState
+
+cdef int QUORUM = levels.QUORUM
 
 
 cdef class Answers:
     """`again(member, link, bytes)` takes a frame that had to wait for the disk."""
 
-    def __init__(self, Roster roster, Replica replica, Leases leases, SweepHolds sweep_holds, behind, again):
-        self.leases, self.sweep_holds = leases, sweep_holds
-        self.roster, self.env, self.clock = roster, roster.env, roster.env.clock
-        self.replica, self.behind, self.again = replica, behind, again
+    def __init__(self, Settled settled, Leases leases, SweepHolds sweep_holds, behind, again):
+        self.settled, self.leases, self.sweep_holds = settled, leases, sweep_holds
+        self.roster, self.env, self.clock = settled.roster, settled.roster.env, settled.clock
+        self.replica, self.behind, self.again = settled.replica, behind, again
 
     cdef int receive(self, int member, object link, const Frame* frame) except -1:
         if frame.kind == WRITE:
@@ -159,12 +163,15 @@ cdef class Answers:
         cdef uint64_t newest_hlc = 0
         cdef int database = <uint8_t>frame.key[0]
         if frame.header.flags & QUIET:
-            self.sweep_holds.release(database, frame.header.hlc)
+            self.sweep_holds.release(database, frame.header.actor, frame.header.annotation, frame.header.hlc)
             return 0
         if not self.clock.believes(frame.header.hlc):
             self.leases.holder.drop_all()
             return self.acknowledge(member, link, frame, DRIFTED, 0,
                                     self.clock.doubt(frame.header.hlc).encode())
+        if frame.header.flags & ANNOUNCES:
+            self.sweep_holds.announce(database, frame.header.actor, frame.header.annotation)
+            return self.acknowledge(member, link, frame, SUPERSEDED, self.clock.last, b"")
         try:
             self.replica.sweep(database, frame.header.hlc, frame.header.actor)
             if frame.header.flags & INSISTS:
@@ -214,6 +221,10 @@ cdef class Answers:
         header.hlc, header.actor = row.hlc, row.actor
         header.deadline_ms, header.annotation = row.expiry.word, row.annotation
         header.flags |= TOMBSTONE if row.tombstone else 0
+        if not frame.header.flags & (HINTED | INTENT) and applies_to(self.settled, frame.key) and (
+                self.settled.allows(self.roster.plan_of(frame.key), QUORUM, frame.key,
+                                    <uint32_t>frame.key_bytes, &row)):
+            header.flags |= VOUCHED
         if frame.header.hlc and is_offered(&frame.header, &row):
             header.status, row.value_bytes = SAME, 0
         return self.env.answer(link, make_frame(
@@ -255,7 +266,7 @@ cdef class Answers:
         cdef Plan plan = self.roster.plan_of(frame.key)
         cdef uint32_t left_ms = 0
         if status == REFUSED or status == DRIFTED:
-            return self.leases.holder.drop(plan.partition)
+            return self.leases.holder.note_refusal(plan.partition)
         if not frame.header.flags & QUIET:
             count_write(self.leases.holder, plan.partition, member)
             header.named = self.leases.grantor.named_for(
@@ -301,7 +312,8 @@ cdef inline Round round_in(const Frame* frame, int member) noexcept:
     cdef WriteHeader header
     take_header(&header, frame)
     return Round(member, header.level, header.hlc if frame.kind == WRITE else 0,
-                 (header.silent or ANYBODY) if header.flags & INSISTS else 0, header.unheard)
+                 (header.silent or ANYBODY) if header.flags & INSISTS else 0, header.unheard,
+                 header.flags & STRICT != 0)
 
 
 cdef inline uint64_t newest(const Header* header) noexcept:

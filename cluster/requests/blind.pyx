@@ -27,8 +27,8 @@ not taken over from then on, and neither are the writes of its key that follow i
 from cluster.bus.headers cimport AckHeader, clear_header, take_header
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, PAIRED, SUCCESS
 from cluster.bus.wire cimport (
-    DEFINITE, DELEGATED, FORWARD, OUTCOME, SLOPPY, STRICT, TOMBSTONE, WAS_MISSED, Header, complaint_in,
-    make_frame, row_in,
+    DEFINITE, DELEGATED, FORWARD, ONCE, OUTCOME, SLOPPY, STRICT, TOMBSTONE, WAS_MISSED, Header,
+    complaint_in, make_frame, row_in,
 )
 from cluster.errors import StoreError
 from cluster.leases.grantor cimport Round
@@ -108,7 +108,7 @@ cdef class BlindWrites(Course):
     cdef int forward(self, Write request, int member, WriteState state) except -1:
         cdef ForwardHeader header
         clear_header(&header)
-        self.writes.hand_over(request)
+        self.writes.stop_counting(request)
         request.enter(state, self.env)
         request.course, request.target = self, member
         header.request, header.sent_hlc, header.level = request.id, self.clock.last, request.level
@@ -171,6 +171,8 @@ cdef class BlindWrites(Course):
             return self.take_back(request)
         if request.distance_ms and status == SUCCESS:
             self.requests.learn_usual(request)     # where nobody reads across, writes tell how far it is
+        if status == SUCCESS and request.state != AT_DELEGATE:
+            return self.writes.succeed(request)
         if not frame.body_bytes:
             return self.requests.finish(request, status, None)
         failure = Failure(complaint_in(frame), header.flags & DEFINITE != 0)
@@ -243,7 +245,8 @@ cdef class BlindWrites(Course):
         header.status, header.hlc, header.actor = PAIRED, row.hlc, row.actor
         count_write(self.writes.leases.holder, plan.partition, member)
         header.named = self.writes.leases.grantor.named_for(
-            frame.key, frame.key_bytes, Round(member, frame.header.level, row.hlc, 0, 0), &left_ms)
+            frame.key, frame.key_bytes,
+            Round(member, frame.header.level, row.hlc, 0, 0, frame.header.flags & ONCE != 0), &left_ms)
         header.lease_left_ms = left_ms
         self.env.answer(link, make_frame(OUTCOME, <Header*>&header, b"", 0, b"", 0))
         return True
@@ -279,7 +282,7 @@ cdef class BlindWrites(Course):
         request.is_told_to_yield = header.yields != 0
         request.deadline_ms = header.deadline_ms
         request.tombstone = header.flags & TOMBSTONE != 0
-        request.flags = header.flags & (STRICT | SLOPPY)
+        request.flags = header.flags & (STRICT | SLOPPY | ONCE)
         if not self.clock.agreed:
             return self.requests.finish(request, NO_QUORUM, outcome.NO_AGREED_TIME)
         if not self.clock.believes(request.hlc):

@@ -6,6 +6,7 @@ from cluster.quorum.plan cimport Plan
 from cluster.requests.pending cimport Requests
 from cluster.requests.reads cimport Reads
 from cluster.requests.request cimport Course, Request, Sink
+from cluster.settling.reports cimport Reports
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 
@@ -24,6 +25,7 @@ cdef class Consulting(Course):
     cdef Environment env
     cdef Holder holder
     cdef Reads reads
+    cdef Reports reports
     cdef dict leaving                         # member -> Questions
     cdef dict resting                         # partition -> until when it is read in the usual way
     cdef readonly uint64_t asked, unanswered

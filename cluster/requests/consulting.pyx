@@ -8,7 +8,8 @@ What it does not answer is read as if it had not been asked: it reaches too few 
 The partition rests for a moment then, and is read in the usual way.
 
 With a value comes its version. Where this node shares the lease, and has the same one, it answers alone next.
-With a head comes its fingerprint (fingerprints.pyx), which release 0.5.0 skips.
+With a head comes its fingerprint (fingerprints.pyx), which release 0.5.0 skips. A plain write that the other
+node does not know to be settled comes at once, too, and is shown when its writer has confirmed it.
 """
 
 cimport cython
@@ -19,11 +20,14 @@ from cluster.bus.wire cimport CONSULT, CONSULTED, SLOPPY, STRICT, Header, make_f
 from cluster.placement.keys cimport is_stored_key
 from cluster.requests.charging cimport charge_silence
 from cluster.requests.fingerprints cimport Fingerprint, FingerprintSink, fingerprint_of
-from cluster.requests.reads cimport Read, lend
+from cluster.requests.reads cimport Read, lend, needs_job
 from cluster.requests.request cimport OTHER_TYPE
+from cluster.settling.own_stamps cimport Listener
+from cluster.settling.settled cimport applies_to, is_plain_write
 from cluster.storage.store cimport FOUND, PENDING
+from cluster.versions.expiry cimport expiry_from, has_passed
 from cluster.versions.head cimport is_head
-from cluster.versions.row cimport Row, is_held
+from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state cimport take_shown
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -33,7 +37,7 @@ from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
 from cluster.quorum import levels
 
-cdef int QUORUM = levels.QUORUM
+cdef int QUORUM = levels.QUORUM, SERIAL = levels.SERIAL
 cdef enum:
     KEYS_MAX = 512                 # in one frame
     ANSWER_BYTES_MAX = 8 << 20     # what is asked for beyond that is not answered
@@ -50,7 +54,8 @@ cdef class Questions(Sink):
 
 
 cdef class Consulting(Course):
-    def __init__(self, Reads reads):
+    def __init__(self, Reads reads, Reports reports):
+        self.reports = reports
         self.reads, self.requests, self.holder = reads, reads.requests, reads.holder
         self.roster, self.env = self.requests.roster, self.requests.env
         self.leaving, self.resting = {}, {}
@@ -95,7 +100,8 @@ cdef class Consulting(Course):
         if member < 0 or member == self.roster.me or (
                 self.roster.silence.is_silent(member, self.env.monotonic_ms)):
             return -1
-        if not plan.is_near(member) and (level != QUORUM or self.roster.silence.distance_ms[member]):
+        if not plan.is_near(member) and (
+                level not in (QUORUM, SERIAL) or self.roster.silence.distance_ms[member]):
             return -1
         return member
 
@@ -134,7 +140,8 @@ cdef class Consulting(Course):
 
     cdef int receive(self, Request request, int position, const Frame* frame) except -1:
         """The answers, in the order of their keys: a + with version and value, a - if there is none, a t for
-        another type, a d if it has to come from the disk there; empty: nobody knows. Raises BadFrame."""
+        another type, a d if the asker has to read it itself; empty: nobody knows. A ? with a version comes
+        before an answer that may not be settled. Raises BadFrame."""
         cdef Questions questions = <Questions>request.sink
         if frame.kind != CONSULTED:
             return 0
@@ -232,13 +239,20 @@ cdef class Consulting(Course):
         cdef Row row
         cdef int found
         try:
-            found = self.reads.look(key, size, level, steady_ms, &row)
+            found = self.reads.look(key, size, level, steady_ms, &row, True)
         except (levels.BadLevel, StoreError):
             return None
         if found == PENDING:
             return ON_DISK if self.reads.is_cold else None
         self.reads.begun += 1
-        return shown(&row, self.env.clock.now_ms) if found == FOUND else NO_STRING
+        if found != FOUND:
+            return NO_STRING
+        if not applies_to(self.reads.settled, key) or self.reads.settled.allows(
+                self.roster.plan_of(key), level, key, size, &row):
+            return shown(&row, self.env.clock.now_ms)
+        if not is_plain_write(&row) or has_passed(row.expiry, self.env.clock.now_ms):
+            return ON_DISK
+        return proposed(&row, self.env.clock.now_ms)
 
     cdef int find_out(self, AnswerSheet answers, bytes key, const Frame* frame) except -1:
         cdef Owed owed = Owed.__new__(Owed)
@@ -256,29 +270,80 @@ cdef int hand_out(Consulting consulting, Questions questions, const Frame* frame
     cdef const char* at = frame.body
     cdef const char* end = at + frame.body_bytes
     cdef Py_ssize_t size, i, count = len(questions.keys)
-    cdef Fingerprint fingerprint
     for i in range(count):
         try:
             size = take_part(&at, end)
-            if size and at[0] == c"+" and size <= VERSION_BYTES:
-                raise BadFrame("a value without its version")
+            check_answer(at, size)
         except BadFrame:
             consulting.read_otherwise(questions, i)
             raise
-        if size == 0 or at[0] == c"d":
-            if size == 0:
-                consulting.rest(questions.keys[i])
-            read_instead(consulting, questions, i)
-        elif at[0] == c"+":
-            consulting.compare(questions, questions.keys[i], at + 1)
-            (<Sink>questions.sinks[i]).consulted(at + 1 + VERSION_BYTES, size - 1 - VERSION_BYTES)
-        elif size == 1 + sizeof(Fingerprint) and isinstance(questions.sinks[i], FingerprintSink):
-            memcpy(&fingerprint, at + 1, sizeof(Fingerprint))
-            (<FingerprintSink>questions.sinks[i]).take(fingerprint)
+        if size and at[0] == c"?":
+            await_writer(consulting, questions, i, at + 1, size - 1)
         else:
-            (<Sink>questions.sinks[i]).consulted(NULL, OTHER_TYPE if at[0] == c"t" else 0)
+            give(consulting, questions, i, at, size)
         at += size
     return 0
+
+
+cdef int check_answer(const char* at, Py_ssize_t size) except -1:
+    if size and at[0] in b"+?" and size <= VERSION_BYTES:
+        raise BadFrame("a value without its version")
+    if size > 1 + VERSION_BYTES and at[0] == c"?" and at[1 + VERSION_BYTES] == c"+":
+        check_answer(at + 1 + VERSION_BYTES, size - 1 - VERSION_BYTES)
+    return 0
+
+
+cdef int give(Consulting consulting, Questions questions, Py_ssize_t i, const char* at,
+              Py_ssize_t size) except -1:
+    cdef Fingerprint fingerprint
+    if size == 0 or at[0] == c"d":
+        if size == 0:
+            consulting.rest(questions.keys[i])
+        return read_instead(consulting, questions, i)
+    if at[0] == c"+":
+        consulting.compare(questions, questions.keys[i], at + 1)
+        return (<Sink>questions.sinks[i]).consulted(at + 1 + VERSION_BYTES, size - 1 - VERSION_BYTES)
+    if size == 1 + sizeof(Fingerprint) and isinstance(questions.sinks[i], FingerprintSink):
+        memcpy(&fingerprint, at + 1, sizeof(Fingerprint))
+        return (<FingerprintSink>questions.sinks[i]).take(fingerprint)
+    return (<Sink>questions.sinks[i]).consulted(NULL, OTHER_TYPE if at[0] == c"t" else 0)
+
+
+cdef int await_writer(Consulting consulting, Questions questions, Py_ssize_t i, const char* at,
+                      Py_ssize_t size) except -1:
+    """Give the answer behind the version at `at` once that is settled."""
+    cdef bytes key = questions.keys[i]
+    cdef Plan plan = consulting.roster.plan_of(PyBytes_AS_STRING(key))
+    cdef uint64_t[4] version
+    memcpy(version, at, VERSION_BYTES)
+    cdef Row row = Row(NULL, 0, version[0], version[1], expiry_from(version[3]), 0, False)
+    if consulting.reads.settled.allows(plan, questions.level, key, <uint32_t>len(key), &row):
+        return give(consulting, questions, i, at + VERSION_BYTES, size - VERSION_BYTES)
+    cdef Proposal proposal = Proposal.__new__(Proposal)
+    proposal.consulting, proposal.questions, proposal.place, proposal.row = consulting, questions, i, row
+    proposal.answer = at[VERSION_BYTES:size]
+    if consulting.reports.ask(plan, questions.level, key, row.hlc, row.actor, proposal):
+        return 0
+    return read_instead(consulting, questions, i)
+
+
+@cython.final
+cdef class Proposal(Listener):
+    """An answer that waits for the end of its write. `row` has no value."""
+
+    cdef Consulting consulting
+    cdef Questions questions
+    cdef Py_ssize_t place
+    cdef Row row
+    cdef bytes answer
+
+    cdef int hear(self, bint is_settled) except -1:
+        cdef bytes key = self.questions.keys[self.place]
+        cdef Plan plan = self.consulting.roster.plan_of(PyBytes_AS_STRING(key))
+        if is_settled and self.consulting.reads.settled.allows_ended(
+                plan, self.questions.level, key, &self.row):
+            return give(self.consulting, self.questions, self.place, self.answer, len(self.answer))
+        return read_instead(self.consulting, self.questions, self.place)
 
 
 cdef int read_instead(Consulting consulting, Questions questions, Py_ssize_t at) except -1:
@@ -316,11 +381,11 @@ cdef class Owed(Sink):
         cdef Row row
         if request.result != SUCCESS:
             return self.take(NOT_ANSWERED)
+        if needs_job(<Read>request):       # the client's node reads it itself, and then has it run
+            return self.take(ON_DISK)
         if not (<Read>request).found:
             return self.take(NO_STRING)
         lend(<Read>request, &row)
-        if is_held(&row):                  # the client's node reads it itself, and then waits
-            return self.take(ON_DISK)
         return self.take(shown(&row, self.answers.consulting.env.clock.now_ms))
 
     cdef int take(self, bytes answer) except -1:
@@ -352,3 +417,12 @@ cdef bytes shown(const Row* row, uint64_t now_ms):
     memcpy(to + LENGTH_BYTES + 1, version, VERSION_BYTES)
     memcpy(to + LENGTH_BYTES + 1 + VERSION_BYTES, string.value, string.value_bytes)
     return answer
+
+
+cdef bytes proposed(const Row* row, uint64_t now_ms):
+    """The same for a plain write that may not be settled."""
+    cdef bytes answer = shown(row, now_ms)
+    cdef uint64_t[4] version = [row.hlc, row.actor, row.annotation, row.expiry.word]
+    cdef uint32_t length = 1 + VERSION_BYTES + len(answer) - LENGTH_BYTES
+    return b"".join(((<char*>&length)[:LENGTH_BYTES], b"?", (<char*>version)[:VERSION_BYTES],
+                     answer[LENGTH_BYTES:]))

@@ -14,6 +14,8 @@ from cluster.requests.request cimport Request, Sink
 from cluster.requests.sweeps cimport Sweeps
 from cluster.requests.write cimport Write
 from cluster.requests.writes cimport Writes
+from cluster.settling.reports cimport Reports
+from cluster.settling.settled cimport Settled
 from cluster.storage.replica cimport Replica
 from cluster.storage.store cimport Span
 from cluster.versions.hlc cimport Clock
@@ -35,6 +37,8 @@ cdef class Coordinator:
     cdef readonly Requests requests
     cdef readonly Commits commits
     cdef readonly Leases leases
+    cdef readonly Settled settled
+    cdef Reports reports
     cdef readonly object pace                # of what nobody waits for
     cdef readonly object behind              # what waits for a newer document
     cdef readonly object affinity            # chooses the favoured node
@@ -43,7 +47,7 @@ cdef class Coordinator:
     cdef readonly Consulting consulting
     cdef Writes writes
     cdef BlindWrites blind
-    cdef Sweeps sweeps
+    cdef readonly Sweeps sweeps
     cdef Answers answers
     cdef public object repairer
     cdef public object standings             # takes the frames about replicas that are behind

@@ -17,7 +17,8 @@ from cluster.bus.silence cimport MEMBERS_MAX
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPEND, APPENDED, APPLY, BUNDLE, COMPARE, COMPARED, COMPLETED, CONSULT, CONSULTED,
     DISK_FULL, EXECUTE, FORWARD, GAPS, GAPS_ARE, GRANTED, LEASE, LOAD, NOT_BEGUN, OUTCOME, READ, REPLY,
-    STANDING, VERSION, VOTE, VOTED, WRITE, RELAYED, RELAY_REPORT, check_frame, take_frame,
+    SETTLED, SETTLED_YET, STANDING, VERSION, VOTE, VOTED, WRITE, RELAYED, RELAY_REPORT, check_frame,
+    take_frame,
 )
 from cluster.bus.work cimport NO_WORK
 from cluster.leases.gaps cimport Gaps
@@ -26,6 +27,7 @@ from cluster.placement.keys cimport PREFIX_BYTES, SLOTS
 from cluster.requests.asking_again cimport ask_again_when_due
 from cluster.requests.remote cimport Ticket
 from cluster.requests.writes cimport place_of
+from cluster.settling.reports cimport NEWS_A_MEMBER
 from cluster.storage.store cimport PREFETCH_MAX, Span, prefetch_line
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cpython.list cimport PyList_GET_ITEM
@@ -35,9 +37,9 @@ from cluster.bus.behind import Behind
 from cluster.bus.pace import Pace
 from cluster.centre_relay.centre_relay import CentreRelay
 from cluster.quorum import levels
+from cluster.requests.legacy import WaitingReads
 from cluster.requests.overtaking import Overtaking
 from cluster.requests.takeover import HedgedWrites
-from cluster.requests.unfinished_writes import WaitingReads
 
 cdef Ticket NO_TICKET = Ticket(0, 0)
 
@@ -73,15 +75,16 @@ cdef class Coordinator:
         self.requests = Requests(env, self.roster, self.defaults, self.behind)
         self.leases = Leases(self.roster, replica, Gaps(self.roster, replica, self.requests))
         self.affinity = Affinity(env, self.roster, replica, self.leases.gaps)
-        self.reads = WaitingReads(self.requests, replica, self.leases.holder)
-        self.consulting = Consulting(self.reads)
+        self.settled = Settled(self.leases.grantor, replica, self.requests.stamps)
+        self.reports = Reports(self.settled)
+        self.reads = WaitingReads(self.requests, self.leases.holder, self.reports)
+        self.consulting = Consulting(self.reads, self.reports)
         self.writes = Writes(self.requests, replica, self.leases, self.commits)
         self.blind = HedgedWrites(self.writes, self.reads)
         self.writes.arbiter = Overtaking(self.blind)
-        self.sweeps = Sweeps(self.requests, replica, self.leases.grantor, self.commits)
+        self.sweeps = Sweeps(self.requests, self.settled, self.commits)
         self.remote = RemoteCommands(self.requests)
-        self.answers = Answers(self.roster, replica, self.leases, self.sweeps.holds, self.behind,
-                               self.receive_bytes)
+        self.answers = Answers(self.settled, self.leases, self.sweeps.holds, self.behind, self.receive_bytes)
 
     def use_parts(self, hints, repairer, journal):
         """What else a node has: who keeps hints, who repairs replicas, who notes what lost."""
@@ -89,9 +92,9 @@ cdef class Coordinator:
         self.writes.fallbacks.hints = self.answers.hints = hints
         self.writes.journal, self.replica.overruled, self.commits.repairer = journal, journal.losers, repairer
 
-    def use_log(self, log):
-        """Let plain writes go on in the commit log (logged_writes.pyx)."""
-        self.writes.logged.log = log
+    def use_log(self, log, flush_log):
+        """Let plain writes go on in the commit log (logged_writes.pyx), and flushes use it (sweeps.pyx)."""
+        self.writes.logged.log, self.sweeps.log = log, flush_log
 
     # -- its own requests ---------------------------------------------------------------------
 
@@ -114,6 +117,8 @@ cdef class Coordinator:
         leases that many of them lacked, since the next tick of a node that was idle may be far off."""
         if self.leases.holder.unasked_reads >= UNASKED_READS_MAX:
             self.leases.holder.tick()
+        if self.requests.stamps.news_count > <size_t>(NEWS_A_MEMBER * len(self.roster.members)):
+            self.reports.send_news()
         self.consulting.depart()
         return 0
 
@@ -240,6 +245,10 @@ cdef class Coordinator:
             return self.logs.receive(member, link, frame)
         if kind == CONSULT:
             return self.consulting.receive_questions(link, frame)
+        if kind == SETTLED_YET:
+            return self.reports.receive_question(link, frame)
+        if kind == SETTLED:
+            return self.reports.receive_report(member, frame)
         if kind == LEASE or kind == GRANTED or kind == GAPS or kind == GAPS_ARE:
             return self.leases.receive(member, link, frame)
         if kind == RELAYED:
@@ -282,6 +291,8 @@ cdef class Coordinator:
             self.requests.number_from(actor)
         self.roster.use_members(members, me, actor, plans)
         self.leases.use_plans(plans)
+        self.settled.use_actor(actor)
+        self.reports.use_members(members)
 
     def go_on(self):
         """There is another document: go on with what waited for it."""
@@ -299,6 +310,7 @@ cdef class Coordinator:
         if alive:
             self.hints.member_back(member)
             self.remote.member_back(member)
+            self.reports.member_back(member)
         else:
             self.requests.member_lost(member)
             self.repairer.questions.member_lost(member)
@@ -317,6 +329,7 @@ cdef class Coordinator:
         self.requests.tick()
         self.leases.tick()
         ask_again_when_due(self.writes)
+        self.reports.tick()
         self.logs.tick()
 
     def abandon(self):
@@ -338,6 +351,7 @@ cdef class Coordinator:
             "silent_members": sum([roster.is_silent(member) for member in range(len(roster.members))]),
             "usual_read_ms": f"{requests.usual_ms:.2f}", "usual_far_read_ms": f"{requests.far_usual_ms:.2f}",
             "consulted_reads": self.consulting.asked, "unanswered_reads": self.consulting.unanswered,
+            "settling_waits": self.reports.waits,
             **self.leases.stats(), "lease_waits": self.writes.waits.asked_again,
             **roster.centre_relay.stats(),
             "background_rate": round(self.pace.rate), "background_credit": round(self.pace.tokens),

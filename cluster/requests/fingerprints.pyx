@@ -8,13 +8,12 @@ fingerprint has a digest of its bytes, too. The head of a large collection has t
 cimport cython
 from cluster.bus.results cimport SUCCESS
 from cluster.requests.coordinator cimport Coordinator
-from cluster.requests.reads cimport Read, lend
+from cluster.requests.reads cimport Read, lend, needs_job
 from cluster.requests.request cimport Request
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.expiry cimport has_passed
 from cluster.versions.fields cimport fold, text_digest
 from cluster.versions.head cimport is_head
-from cluster.versions.row cimport is_held
 from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state cimport take_shown
 from libc.string cimport memcpy
@@ -26,7 +25,7 @@ cdef tuple NO_RECORD = (0, 0)
 
 def read_fingerprints(Coordinator coordinator, list keys, levels, then):
     """Call `then` with (timestamp, digest) for each stored key. The digest is 0 if the key has no value.
-    A key gets None if it has a string, is held by a transaction, or cannot be read."""
+    A key gets None if it has a string, is held by a transaction or unsettled, or cannot be read."""
     cdef Survey survey = Survey.__new__(Survey)
     cdef uint64_t steady_ms = coordinator.env.steady_ms()
     cdef Py_ssize_t place
@@ -119,12 +118,12 @@ cdef class KeySink(FingerprintSink):
 
     cdef int done(self, Request request) except -1:
         cdef Row row
-        if request.result != SUCCESS:
+        if request.result != SUCCESS or needs_job(<Read>request):
             return self.end(None)
         if not (<Read>request).found:
             return self.end(NO_RECORD)
         lend(<Read>request, &row)
-        return self.end(None if is_held(&row) else shown(&row, self.survey.coordinator.clock.now_ms))
+        return self.end(shown(&row, self.survey.coordinator.clock.now_ms))
 
     cdef int end(self, tuple fingerprint) except -1:
         self.survey.found[self.place] = fingerprint

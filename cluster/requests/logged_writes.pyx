@@ -49,6 +49,7 @@ cdef class LoggedWrites(Course):
             self.requests.env.halt("a plain write enters the commit log " + (
                 "again" if request.result == OPEN else "after it has ended"))
         charge_silence(self.requests.roster, request)
+        self.requests.abandon_stamp(request)
         request.tally.begin()
         request.enter(IN_LOG, self.requests.env)
         request.course, request.target = self, -1

@@ -18,13 +18,14 @@ Each data centre has its own coordinator, so the writes of a busy key overtake e
 crosses to another. Such a write is therefore stamped again only when enough replicas for its level have said
 what they have, in its round or in a read. That stamp is final, since whatever is newer has come beside it.
 
-docs/decisions/0061-plain-writes.md says why a write is not simply stamped once.
+docs/decisions/0061-plain-writes.md says why no read shows a write under two stamps.
 """
 
 from functools import partial
 
 from cluster.bus.results cimport NO_QUORUM, OVERTAKEN
 from cluster.bus.roster cimport Roster, is_logged_level
+from cluster.bus.wire cimport ONCE
 from cluster.errors import StoreError
 from cluster.quorum.tally cimport Tally
 from cluster.requests.logged_writes cimport NEVER_YIELDS, LoggedWrites
@@ -77,11 +78,16 @@ cdef class Overtaking(Arbiter):
 
     cdef bint meet(self, Write write, Conflict conflict, uint64_t newest_hlc) except -1:
         cdef Step step = self.choose_step(write, conflict, newest_hlc)
+        if write.flags & ONCE and (step >= STAMP or step == HAND_ON) and (
+                write.exposure >= PERHAPS_STORED and not self.logged.accepts(write)):
+            reached("a write at SERIAL finds no log")
+            step = KEEP_STAMP if conflict == NEWER_HERE else FAIL
         if conflict == NEWER_AT_COORDINATOR and step != AWAIT_PROBE:
             self.forwarded.ended(write)
         if step >= STAMP:
             if conflict == MISSED_AT_REPLICA:              # so neither a final stamp nor another node's holds
                 write.enter(STORING, self.writes.env)
+                self.writes.requests.abandon_stamp(write)
                 write.give_up_stamp()
                 write.owner = OWN_STAMP
             self.stamp_again(write, newest_hlc)
@@ -237,7 +243,7 @@ cdef class Overtaking(Arbiter):
         elif step == HAND_ON:
             self.hand_on(write, self.delegate_for(write, write.target))
         elif step == ASK_LOG:
-            self.writes.hand_over(write)
+            self.writes.stop_counting(write)
             self.logged.take(write, NEVER_YIELDS, True, partial(self.stamp_outside_log, newest_hlc))
         elif step == TAKE_OVER:
             self.forwarded.take_over(write)
@@ -259,7 +265,7 @@ cdef class Overtaking(Arbiter):
 
     def hand_on(self, Write write, int member):
         """Let the leader, or else a member, stamp a write again."""
-        self.writes.hand_over(write)
+        self.writes.stop_counting(write)
         if self.logged.accepts(write):
             self.leave_to_leader(write, write.hlc if write.exposure == FINAL else NEVER_YIELDS)
             return

@@ -4,6 +4,8 @@ from cluster.bus.wire cimport Frame
 from cluster.environment cimport Environment
 from cluster.quorum.plan cimport Plan
 from cluster.requests.request cimport Course, Queue, Request, Sink
+from cluster.requests.write cimport StampedRequest
+from cluster.settling.own_stamps cimport Ending, OwnStamps
 from libc.stdint cimport uint32_t, uint64_t
 
 
@@ -12,6 +14,7 @@ cdef class Requests:
     cdef readonly Roster roster
     cdef Defaults defaults
     cdef readonly object behind              # what waits for a newer document
+    cdef readonly OwnStamps stamps
     cdef list recent                         # requests under way, by the last bits of their number
     cdef dict displaced                      # by their number: those whose place a later one has taken
     cdef readonly Py_ssize_t under_way
@@ -35,6 +38,8 @@ cdef class Requests:
     cdef int await_hedge(self, Request request) except -1
     cdef int grow_old(self, Queue queue, uint64_t born_ms) except -1
     cdef int finish(self, Request request, int result, object text) except -1
+    cdef int end_stamp(self, StampedRequest request, Ending ending) except -1
+    cdef int abandon_stamp(self, StampedRequest request) except -1
     cdef int end_halted(self, Request request) except -1
     cdef int forget(self, Request request) except -1
     cdef int receive(self, int member, const Frame* frame) except -1

@@ -17,7 +17,8 @@ from cluster.bus.wire cimport CONSULTED, HINTED, OUTCOME, REPLY, STALE
 from cluster.quorum.plan cimport EVERYONE
 from cluster.quorum.tally cimport Tally
 from cluster.requests.charging cimport charge_answer, charge_member, charge_silence
-from cluster.requests.write cimport LOGGED_STAMP, TURNED_DOWN, UNSENT, Exposure, StampedRequest, Write
+from cluster.requests.write cimport LOGGED_STAMP, PERHAPS_STORED, TURNED_DOWN, UNSENT, Exposure, Write
+from cluster.settling.own_stamps cimport DOUBTFUL, SUCCEEDED
 from cluster.storage.store cimport prefetch_line
 from cpython.bytes cimport PyBytes_AS_STRING
 from cpython.list cimport PyList_GET_ITEM
@@ -47,7 +48,7 @@ cdef class Requests:
         self.env, self.roster, self.defaults, self.behind = env, roster, defaults, behind
         self.recent, self.displaced, self.queues = [None] * RECENT, {}, {}
         self.slow, self.distant, self.late = deque(), [], deque()
-        self.usual_ms = HEDGE_MS_MIN
+        self.usual_ms, self.stamps = HEDGE_MS_MIN, OwnStamps(env)
 
     def number_from(self, uint64_t actor):
         """Higher than in any process that this node has been."""
@@ -169,6 +170,8 @@ cdef class Requests:
         if self.env.monotonic_ms > request.deadline.waits.noted_ms:
             charge_silence(self.roster, request)
         request.result, request.text = result, failure
+        if isinstance(request, StampedRequest):
+            self.abandon_stamp(<StampedRequest>request)
         drop_successor(request)
         if result == NO_QUORUM:
             self.no_quorums += 1
@@ -183,6 +186,18 @@ cdef class Requests:
         finally:
             swap_ending(outer)
         return 0
+
+    cdef int end_stamp(self, StampedRequest request, Ending ending) except -1:
+        """Note in this node's account how the stamp of a request has ended, if it is open there."""
+        if request.place:
+            self.stamps.close(request.place, ending)
+            self.stamps.note_news(request.plan, request.hlc)
+            request.place = 0
+        return 0
+
+    cdef int abandon_stamp(self, StampedRequest request) except -1:
+        """The request will not succeed under its present stamp. No read can meet one that nobody stored."""
+        return self.end_stamp(request, DOUBTFUL if request.exposure >= PERHAPS_STORED else SUCCEEDED)
 
     cdef int end_halted(self, Request request) except -1:
         """Fail a request because this node has halted. An entry is in its leader's log from the start."""

@@ -20,8 +20,8 @@ cimport cython
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
 from cluster.bus.roster cimport has_local_log
 from cluster.bus.wire cimport (
-    HINTED, INTENT, NOTHING, READ, REFUSED, SAME, SOLE, VERSION, Frame, Header, complaint_in, make_frame,
-    row_in, version_frame, zero,
+    HINTED, INTENT, NOTHING, READ, REFUSED, SAME, SOLE, VERSION, VOUCHED, Frame, Header, complaint_in,
+    make_frame, row_in, version_frame, zero,
 )
 from cluster.errors import StoreError
 from cluster.quorum.need cimport Need
@@ -30,6 +30,7 @@ from cluster.quorum.tally cimport Tally
 from cluster.requests.charging cimport charge_silence
 from cluster.requests.known_values cimport offer_value, take_offered
 from cluster.requests.request cimport database_in
+from cluster.settling.settled cimport applies_to
 from cluster.storage.replica cimport COLD, TAKEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.expiry cimport checked_deadline, has_expiry, has_passed, lane_in, same_expiry
@@ -44,6 +45,7 @@ from cluster.placement.keys import hint_key
 from cluster.quorum import levels, outcome
 from cluster.versions.state import DamagedState, from_record, merge, to_record
 
+cdef int SERIAL = levels.SERIAL
 cdef enum:
     HELD_BYTES_MIN = 64 << 10
 
@@ -80,11 +82,15 @@ cdef class Read(Request):
         return 0 if self.value is None else len(self.value)
 
 
+cdef class WritersOwnSink(Sink):
+    """Takes a read that is a step of a write, and so cannot wait for that write to end."""
+
+
 cdef class Reads(Course):
-    def __init__(self, Requests requests, Replica replica, Holder holder):
-        self.holder, self.held = holder, {}
+    def __init__(self, Requests requests, Holder holder, Settled settled):
+        self.holder, self.settled, self.held = holder, settled, {}
         self.requests, self.roster, self.env = requests, requests.roster, requests.env
-        self.replica, self.clock = replica, requests.env.clock
+        self.replica, self.clock = holder.replica, requests.env.clock
 
     cdef int read(self, bytes key, int level, uint32_t timeout_ms, Sink sink, uint8_t flags) except -1:
         """The merge of what a level's replicas have of a stored key. Raises levels.BadLevel."""
@@ -97,9 +103,11 @@ cdef class Reads(Course):
         request.sloppy = self.roster.is_sloppy(plan, database_in(request), level, flags)
         return self.begin(request)
 
-    cdef int look(self, const char* key, uint32_t size, int level, uint64_t steady_ms, Row* row) except -1:
+    cdef int look(self, const char* key, uint32_t size, int level, uint64_t steady_ms, Row* row,
+                  bint shows_any=False) except -1:
         """What this node has of a stored key, FOUND or ABSENT, where that is all that was acknowledged and is
-        at hand and not held; else PENDING. `steady_ms`: now. Raises levels.BadLevel."""
+        at hand, not held, and settled unless it `shows_any`; else PENDING. `steady_ms`: now. Raises
+        levels.BadLevel."""
         cdef Plan plan
         cdef Need need
         cdef int found
@@ -114,6 +122,8 @@ cdef class Reads(Course):
             if not is_enough_alone(plan, need) and not (
                     need.leased and self.holder.covers(plan, key, size, steady_ms)):
                 return PENDING
+            if level == SERIAL and not self.settled.is_log_quiet(plan, key[:size]):
+                return PENDING
         try:
             found = self.replica.read(key, size, row)
         except StoreError:                 # the other replicas are asked
@@ -121,7 +131,9 @@ cdef class Reads(Course):
         self.is_cold = found == PENDING
         if found == FOUND and (is_held(row) or not self.clock.believes(newest_in(row))):
             return PENDING
-        return found
+        if found != FOUND or level == 1 or shows_any or not applies_to(self.settled, key):
+            return found
+        return FOUND if self.settled.allows(plan, level, key, size, row) else PENDING
 
     cdef State alone(self, bytes key, int level, bint building):
         """What this node has of a stored key, where that is all that was acknowledged and is at hand; else
@@ -133,7 +145,7 @@ cdef class Reads(Course):
         cdef Plan plan = self.roster.plan_of(PyBytes_AS_STRING(key))
         try:
             if is_enough_alone(plan, plan.need(level, False)) and self.env.broken_invariant is None:
-                return known_here(self, key)
+                return known_here(self, plan, key, level, building)
             if not plan.need(level, False).leased:
                 return None
         except levels.BadLevel:
@@ -145,14 +157,15 @@ cdef class Reads(Course):
         if building and self.holder.doubted and key in self.holder.doubted:
             self.holder.doubted.discard(key)
             return None
-        return known_here(self, key)
+        return known_here(self, plan, key, level, building)
 
     cdef int begin(self, Read request) except -1:
         cdef Need need = request.tally.need
         if self.env.broken_invariant is not None:
             return self.requests.end_halted(request)
         request.beat = self.holder.beat
-        if need.leased and request.level != 1 and not request.flags & SOLE and self.is_covered(request):
+        if need.leased and request.level != 1 and not request.flags & (SOLE | SHOWS_ANY) and (
+                self.is_covered(request)):
             request.state, request.tally.need = UNDER_LEASE, request.plan.need(1, False)
             self.ask(request, 1 << request.plan.mine)
             return self.judge(request)
@@ -365,6 +378,7 @@ cdef class Reads(Course):
             row_in(frame, &row)
             if frame.header.status == SAME:
                 take_offered(request, &row)
+            request.vouching |= <uint32_t>(frame.header.flags & VOUCHED != 0) << position
             self.take_version(request, position, frame.header.status != NOTHING, &row)
         return self.judge(request)
 
@@ -491,9 +505,7 @@ cdef class Reads(Course):
                 return 0
             if not (tally.acks & request.hedged and tally.open or request.state == UNDER_LEASE):
                 self.requests.learn_usual(request)
-            if request.stale:
-                return self.reconcile(request)
-            return conclude(self, request)
+            return self.end_read(request)
         if tally.hopeful():
             return 0
         if tally.fenced:
@@ -503,9 +515,10 @@ cdef class Reads(Course):
             return self.judge(request)
         return self.requests.finish(request, NO_QUORUM, outcome.no_quorum(self.roster, request, False))
 
-    def reconcile(self, Read request):
-        """End a read whose replicas differ."""
-        self.repair(request)
+    cdef int end_read(self, Read request) except -1:
+        """End a read that has met its level. A subclass may have it wait first."""
+        if request.stale:
+            self.repair(request)
         return conclude(self, request)
 
     cdef bint is_owed(self, Read request) noexcept:
@@ -555,11 +568,8 @@ cdef class Reads(Course):
         cdef Read request = <Read>any_request
         if request.tally.enough():             # who did not answer was only waited for to be sure
             request.tally.open = request.loading = 0
-            if request.stale:
-                self.requests.learn_usual(request)
-                Reads.reconcile(self, request)     # no time is left to wait for a write
-            else:
-                self.judge(request)
+            self.requests.learn_usual(request)
+            Reads.end_read(self, request)      # only fallbacks are waited for so, and they promise no order
             return None
         return outcome.timed_out(self.roster, request, False)
 
@@ -571,7 +581,7 @@ cdef class Reads(Course):
         request.sloppy = self.roster.is_sloppy(plan, database_in(request), request.level, request.flags)
         request.tally.begin()
         request.asked = request.equal = request.stale = request.hedged = 0
-        request.loading = request.stood_in = 0
+        request.loading = request.stood_in = request.vouching = 0
         request.state, request.found = ASKING, False
         request.value = request.text = request.doubtful = None
         self.held.pop(request.id, None)
@@ -619,6 +629,11 @@ cdef int conclude(Reads reads, Read request) except -1:
     return reads.requests.finish(request, SUCCESS, None)
 
 
+cdef bint is_step_of_write(Read request) except -1:
+    """Return whether a read belongs to a write, or to a command that has locked its key."""
+    return request.flags & SOLE or isinstance(request.sink, WritersOwnSink)
+
+
 cdef inline bint has_it_here(Read request) noexcept:
     """Whether this node's replica has just what was read."""
     return request.plan.mine >= 0 and request.equal >> request.plan.mine & 1
@@ -629,8 +644,13 @@ cdef inline bint is_enough_alone(Plan plan, Need need) noexcept:
     return plan.mine >= 0 and plan.count == plan.readable and need.met(1 << plan.mine)
 
 
-cdef State known_here(Reads reads, bytes key):
+cdef State known_here(Reads reads, Plan plan, bytes key, int level, bint building):
     cdef State state = reads.replica.known(key)
+    cdef Row row
+    if state is not None and not building and applies_to(reads.settled, key) and (
+            reads.replica.read(key, <uint32_t>len(key), &row) == FOUND
+            and not reads.settled.allows(plan, level, key, <uint32_t>len(key), &row)):
+        return None
     reads.begun += state is not None
     return state
 

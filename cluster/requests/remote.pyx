@@ -31,7 +31,7 @@ from cluster.bus.wire cimport (
     make_frame, zero,
 )
 from cluster.placement.keys cimport stored_key
-from cluster.requests.unfinished_writes cimport call_at_end
+from cluster.requests.legacy cimport call_at_end
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
 from cluster.branches import reached
@@ -400,7 +400,7 @@ cdef class RemoteCommands(Course):
     # -- those of other nodes, run here -------------------------------------------------------
 
     cdef int receive_command(self, int member, object link, const Frame* frame) except -1:
-        """One without a body is a probe, which may wait for the end of a write (unfinished_writes.pyx)."""
+        """One without a body is a probe, which may wait for the end of a write (legacy.pyx)."""
         cdef IncomingCommand command
         cdef JobHeader header
         take_header(&header, frame)

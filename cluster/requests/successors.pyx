@@ -35,6 +35,7 @@ cdef int end_with_successor(Requests requests, Write request) except -1:
     both = Sinks.__new__(Sinks)
     both.sinks = sinks_of(request)
     both.sinks += sinks_of(later)
+    requests.abandon_stamp(request)
     later.sink, request.sink, request.result = both, None, OVERTAKEN
     return requests.forget(request) if request.tally.over() else 0
 

@@ -5,18 +5,25 @@ from cluster.requests.commits cimport Commits
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request
 from cluster.requests.write cimport StampedRequest
+from cluster.settling.settled cimport Settled
 from cluster.storage.replica cimport Replica
 from cluster.versions.hlc cimport Clock
 from libc.stdint cimport uint32_t, uint64_t
 
 cdef enum SweepState:
     SWEEPING
+    ANNOUNCING                             # it has no stamp yet, and all nodes are to hold their commands
+    VISITING                               # the same for leaders that have not answered
     INSISTING                              # some have not answered, so the others end all read leases
 
 
 cdef class Sweep(StampedRequest):
     cdef SweepState state
     cdef object answers                    # its SweepTally
+    cdef uint64_t announced_hlc            # names it before it has a stamp; 0 at cluster version 4
+    cdef uint64_t announced_ms             # when that round began
+    cdef int visits
+    cdef list hidden_partitions            # whose leaders only hear of it by a visit
     cdef bint has_missed_command           # a logged command has a later stamp than this round
     cdef uint32_t lease_left_ms            # of the longest lease that those who answered have given
     cdef uint64_t wait_until_ms            # for those who have not answered; 0: it does not wait yet
@@ -31,19 +38,23 @@ cdef class SweepHolds:
     cdef uint64_t[256] emptied_hlc         # of the last sweep that was later than all of them
     cdef uint64_t[256] held_hlc            # of the last sweep that has held it
     cdef uint64_t[256] held_until_ms
+    cdef dict announced                    # (database, actor, announced hlc) -> until when it is held
     cdef void note_write(self, const char* key) noexcept
     cdef bint is_held(self, const char* key) except -1
     cdef bint is_any_swept(self, dict keys, uint64_t rounds) except -1
+    cdef int announce(self, int database, uint64_t actor, uint64_t announced_hlc) except -1
     cdef bint admit(self, int database, uint64_t hlc) except -1
-    cdef void release(self, int database, uint64_t hlc) noexcept
+    cdef int release(self, int database, uint64_t actor, uint64_t announced_hlc, uint64_t hlc) except -1
 
 
 cdef class Sweeps(Course):
     cdef SweepHolds holds
     cdef Requests requests
-    cdef Roster roster
+    cdef readonly Roster roster
     cdef Commits commits
     cdef Grantor grantor
+    cdef Settled settled
+    cdef object log
     cdef Environment env
     cdef Replica replica
     cdef Clock clock

@@ -7,45 +7,56 @@ All who hold something are asked. It takes so many of them that each key has the
 who misses it hears of it as of any other write. A Plan has no room for them all, so a SweepTally counts them.
 The request's own Plan has only this node, and its Tally has one more position for all the others together.
 
-A node whose clock is ahead may have acknowledged writes newer than the stamp that are older than this request
-all the same. It says so, and then all are swept once more, past it.
+A flush gets one stamp, before it deletes anything. So a first round *announces* it:
 
-A leader may have stamped a command later than the sweep before that arrived. The command's versions would
-survive with all that they were built on, beside older keys of the same transactions that do not. So each node
-*holds* the logged commands of the database from the first round until it is released. It answers MISSED while
-any of them has a later stamp than the sweep, which is then repeated.
+1. Each node *holds* the logged commands of the database, and tells its clock. A command with a later stamp
+   than the flush would otherwise survive, with all that it was built on.
+2. The partitions of members that do not answer are visited (resp_kv/routing/execute/flush_visits.py). If that
+   takes long, both steps are repeated, since a hold ends by itself.
+3. The flush is stamped above all these clocks, and so above all acknowledged writes. The nodes delete what is
+   older, and are then released. Reads show that once the flush has ended (cluster/settling/settled.pyx).
+
+A node answers MISSED if one of its commands has a later stamp all the same, since it began to lead after the
+visit, or has outlasted its hold. The sweep is then repeated with a new stamp. At cluster version 4 there is
+no announcement, and it is also repeated if a node's clock was ahead.
 """
 
+from contextlib import suppress
 from functools import partial
 from types import SimpleNamespace
 
 cimport cython
 from cluster.bus.headers cimport AckHeader, take_header
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
+from cluster.bus.roster cimport has_local_log, is_logged_level
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPLIED, AWAITED, INSISTS, LAST_ROUND, MISSED, QUIET, STALE, SUPERSEDED, SWEEP, Frame,
-    Header, complaint_in, make_frame, zero,
+    ACKNOWLEDGE, ANNOUNCES, APPLIED, AWAITED, INSISTS, LAST_ROUND, MISSED, QUIET, STALE, SUPERSEDED, SWEEP,
+    Frame, Header, complaint_in, make_frame, zero,
 )
 from cluster.errors import StoreError
 from cluster.leases.grants cimport LEASE_MS
-from cluster.placement.keys cimport DATABASE_AT
+from cluster.placement.keys cimport DATABASE_AT, WHOLE
 from cluster.quorum.need cimport Need
 from cluster.quorum.plan cimport EVERYONE, Plan
 from cluster.quorum.tally cimport Tally
 from cluster.requests.request cimport Sink
 from cluster.requests.write cimport UNSENT, may_restamp
+from cluster.settling.account cimport ALL_KEYS, Stamps
+from cluster.settling.own_stamps cimport SUCCEEDED
 from cpython.bytes cimport PyBytes_AS_STRING
 from libc.stdint cimport uint8_t, uint32_t
 
+from cluster.branches import reached
 from cluster.bus.wire import frame_of
 from cluster.quorum import levels, outcome
 from cluster.quorum.failure import refusal
-from cluster.quorum.sweep_tally import SweepTally, mask_of
+from cluster.quorum.sweep_tally import SweepTally, mask_of, members_in
 from cluster.timing import timers
 
 cdef enum:
     OWN = 1                    # the positions of a sweep's Tally, as bits
     OTHERS = 2
+    VISITS_MAX = 3
 
 
 @cython.no_gc
@@ -57,7 +68,7 @@ cdef class SweepHolds:
     """Keeps the commands that this node runs as a leader on one side of each sweep."""
 
     def __init__(self, Environment env):
-        self.env = env
+        self.env, self.announced = env, {}
 
     cdef void note_write(self, const char* key) noexcept:
         """A logged command has just stamped a version of a stored key."""
@@ -65,6 +76,11 @@ cdef class SweepHolds:
 
     cdef bint is_held(self, const char* key) except -1:
         cdef uint64_t until_ms = self.held_until_ms[<uint8_t>key[DATABASE_AT]]
+        if self.announced:
+            now_ms = self.env.steady_ms()
+            self.announced = {name: end_ms for name, end_ms in self.announced.items() if now_ms < end_ms}
+            if <uint8_t>key[DATABASE_AT] in [name[0] for name in self.announced]:
+                return True
         return until_ms != 0 and self.env.steady_ms() < until_ms
 
     cdef bint is_any_swept(self, dict keys, uint64_t rounds) except -1:
@@ -75,6 +91,13 @@ cdef class SweepHolds:
                 if self.last_round[<uint8_t>key[DATABASE_AT]] > rounds:
                     return True
         return False
+
+    cdef int announce(self, int database, uint64_t actor, uint64_t announced_hlc) except -1:
+        """Hold a database until a flush has got its stamp and has ended."""
+        self.last_round[database] = self.rounds = self.rounds + 1
+        self.announced[database, actor, announced_hlc] = (
+            self.env.steady_ms() + self.env.timers.anywhere(timers.SWEEP_HOLD))
+        return 0
 
     cdef bint admit(self, int database, uint64_t hlc) except -1:
         """Hold a database for a round of a sweep. Return False if another round is needed."""
@@ -92,17 +115,21 @@ cdef class SweepHolds:
         """A commit log has flushed a database, so what commands have read of it is outdated."""
         self.last_round[database] = self.rounds = self.rounds + 1
 
-    cdef void release(self, int database, uint64_t hlc) noexcept:
+    cdef int release(self, int database, uint64_t actor, uint64_t announced_hlc, uint64_t hlc) except -1:
         """The sweep with this stamp is over. A later one may still be under way."""
         if hlc >= self.held_hlc[database]:
             self.held_until_ms[database] = 0
+        self.announced.pop((database, actor, announced_hlc), None)
+        return 0
 
 
 cdef class Sweeps(Course):
-    def __init__(self, Requests requests, Replica replica, Grantor grantor, Commits commits):
-        self.grantor, self.holds = grantor, SweepHolds(requests.env)
+    """`log` is the FlushLog, or None at a node that runs no commands."""
+
+    def __init__(self, Requests requests, Settled settled, Commits commits):
+        self.settled, self.grantor, self.holds = settled, settled.grantor, SweepHolds(requests.env)
         self.requests, self.roster, self.commits = requests, requests.roster, commits
-        self.env, self.replica, self.clock = requests.env, replica, requests.env.clock
+        self.env, self.replica, self.clock = requests.env, settled.replica, requests.env.clock
 
     def sweep(self, int database, Sink sink, uint32_t timeout_ms, int level):
         """`database` is a physical one."""
@@ -123,6 +150,20 @@ cdef class Sweeps(Course):
             if plan.position(member) < 0 and member != self.roster.me and self.roster.is_alive(member):
                 self.env.send(member, frame)
 
+    def hear_as_leader(self, int database, uint64_t actor, uint64_t announced_hlc, uint64_t hlc):
+        """Take what a visit brings. Nothing is stored while its job runs."""
+        if hlc == 0:
+            self.holds.announce(database, actor, announced_hlc)
+        elif self.clock.believes(hlc):
+            self.env.call_later(0, partial(self.sweep_as_leader, database, actor, announced_hlc, hlc))
+
+    def sweep_as_leader(self, int database, uint64_t actor, uint64_t announced_hlc, uint64_t hlc):
+        self.clock.follow(hlc)
+        with suppress(StoreError):         # its leases end as those of any member that is silent
+            self.replica.sweep(database, hlc, actor)
+            self.holds.admit(database, hlc)
+            self.holds.release(database, actor, announced_hlc, hlc)
+
     cdef int begin(self, Sweep request) except -1:
         if self.env.broken_invariant is not None:
             return self.requests.end_halted(request)
@@ -133,7 +174,11 @@ cdef class Sweeps(Course):
                     f"for every key, and {self.missing(answers)} cannot be reached")
             return self.requests.finish(request, NO_QUORUM, (
                 refusal(text) if request.exposure == UNSENT else f"{text}; it may still take effect"))
-        if request.hlc == 0:
+        if request.hlc == 0 and self.settled.is_required:
+            request.state, request.wait_until_ms = ANNOUNCING, 0
+            request.announced_hlc = request.announced_hlc or self.clock.tick()
+            request.announced_ms = self.env.steady_ms()
+        elif request.hlc == 0:
             self.stamp(request)
         return self.send_round(request)
 
@@ -144,7 +189,9 @@ cdef class Sweeps(Course):
         return self.begin(request)
 
     cdef int stamp(self, Sweep request) except -1:
+        self.requests.abandon_stamp(request)
         request.hlc, request.actor = self.clock.tick(), self.roster.actor
+        request.place = self.requests.stamps.open(Stamps(request.hlc, request.hlc, ALL_KEYS))
         request.has_missed_command = False
         return 0
 
@@ -155,28 +202,23 @@ cdef class Sweeps(Course):
         answers = request.answers
         tally.begin()
         answers.begin()
-        zero(&header)
-        header.request, header.sent_hlc = request.id, request.hlc - 1      # (see Answers.receive_sweep)
-        header.hlc, header.actor, header.since = request.hlc, request.actor, request.plan.since
-        header.flags = AWAITED | LAST_ROUND * (request.rounds != 0) | INSISTS * (request.state == INSISTING)
+        name_sweep(&header, request, self.roster.actor)
+        header.request, header.sent_hlc = request.id, header.hlc - 1       # (see Answers.receive_sweep)
+        header.since = request.plan.since
+        header.flags = ANNOUNCES if request.state == ANNOUNCING else (
+            AWAITED | LAST_ROUND * is_last_round(request) | INSISTS * (request.state == INSISTING))
         frame = make_frame(SWEEP, &header, PyBytes_AS_STRING(request.key), 1, b"", 0)
-        try:
-            self.replica.sweep(request.key[0], request.hlc, request.actor)
-            self.holds.admit(request.key[0], request.hlc)
-            if request.state == INSISTING:
-                self.grantor.give_anew()
-                request.lease_left_ms = max(request.lease_left_ms, self.grantor.left_ms())
-            if self.roster.me in answers.members:
-                tally.ask(OWN)
-                answers.ask(self.roster.me)
-                self.commits.add(request)
-        except StoreError as error:
-            request.text = str(error)
+        if request.state == ANNOUNCING:
+            self.holds.announce(request.key[0], self.roster.actor, request.announced_hlc)
+            tally.take(OWN if self.roster.me in answers.members else 0)
+        else:
+            sweep_here(self, request)
         for member in answers.members:
             if member != self.roster.me and self.env.send(member, frame):
                 tally.ask(OTHERS)
                 answers.ask(member)
-        request.note_sent(tally.open)
+        if request.state != ANNOUNCING:
+            request.note_sent(tally.open)
         return self.judge(request)
 
     cdef int receive_outside(self, Request any_request, int member, const Frame* frame) except -1:
@@ -192,7 +234,7 @@ cdef class Sweeps(Course):
             answers.lose(member)
             request.tally.fenced = OTHERS
             self.requests.behind.ask(member)
-        elif frame.kind != ACKNOWLEDGE or ack.hlc != request.hlc:
+        elif frame.kind != ACKNOWLEDGE or ack.hlc != (request.hlc or request.announced_hlc):
             return 0
         elif status == APPLIED:
             answers.take(member)
@@ -221,12 +263,18 @@ cdef class Sweeps(Course):
         reconcile(tally, request.answers, self.roster.me)
         if request.result != OPEN:
             return self.requests.forget(request) if tally.over() else 0
+        if request.state == VISITING:
+            return 0
         if request.answers.enough():
-            is_final = request.rounds or request.state == INSISTING    # what is newer has come beside it
-            if not request.has_missed_command and (not tally.older or is_final):
+            if request.state == ANNOUNCING:
+                return self.end_announcement(request)
+            if not request.has_missed_command and (
+                    not tally.older or is_last_round(request) or request.state == INSISTING):
                 return 0 if self.waits_for_leases(request) else self.finish(request, SUCCESS, None)
             if not may_restamp(request):
                 return self.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
+            if request.announced_hlc:
+                reached("an announced flush is stamped again")
             request.rounds += 1
             self.restamps += 1
             self.clock.follow(request.newest_hlc)
@@ -238,18 +286,59 @@ cdef class Sweeps(Course):
             return self.requests.outrun(request)
         return self.finish(request, NO_QUORUM, outcome.no_quorum(self.roster, weakest_part(request), True))
 
+    def end_announcement(self, Sweep request):
+        """Enough members have answered. Wait a moment for the others, and visit those that stay silent."""
+        if request.answers.open and request.wait_until_ms == 0:
+            self.look_again_in(request, self.env.timers.anywhere(timers.SWEEP_ANSWER))
+        if request.answers.open and self.env.steady_ms() < request.wait_until_ms:
+            return 0
+        silent = members_in(request.answers.everywhere & ~request.answers.acks)
+        if not silent or self.log is None or request.key[0] >= WHOLE or not is_logged_level(
+                self.roster.plans[0], request.level) or has_local_log(self.roster.plans[0], request.level):
+            return self.sweep_once(request)
+        reached("a flush visits leaders")
+        request.state, request.visits = VISITING, request.visits + 1
+        self.requests.await_timeout(request)
+        self.log.visit([plan.partition for plan in self.roster.plans if set(silent) & set(plan.replicas)],
+                       flush_of(request, self.roster.actor),
+                       partial(self.end_visits, request, request.visits, silent))
+        return 0
+
+    def end_visits(self, Sweep request, int visits, list silent, dict leaders):
+        if request.result != OPEN or request.state != VISITING or request.visits != visits:
+            return
+        request.hidden_partitions = [partition for partition, leader in leaders.items() if leader in silent]
+        is_held = 2 * (self.env.steady_ms() - request.announced_ms) < self.env.timers.anywhere(
+            timers.SWEEP_HOLD)
+        self.requests.await_timeout(request)
+        if is_held or visits == VISITS_MAX:
+            self.sweep_once(request)
+        else:
+            self.requests.begin_again(request)
+
+    def sweep_once(self, Sweep request):
+        request.state, request.wait_until_ms = SWEEPING, 0
+        self.clock.follow(request.newest_hlc)
+        self.stamp(request)
+        if request.hidden_partitions:
+            self.log.visit(request.hidden_partitions, flush_of(request, self.roster.actor), lambda _: None)
+        return self.send_round(request)
+
     cdef int finish(self, Sweep request, int result, failure) except -1:
         self.release(request)
+        if result == SUCCESS and self.env.broken_invariant is None:
+            for member in request.answers.members:
+                self.requests.stamps.has_news[member] = True
+            self.requests.end_stamp(request, SUCCEEDED)
         return self.requests.finish(request, result, failure)
 
     cdef int release(self, Sweep request) except -1:
         """Let the commands of the database go on everywhere."""
         cdef Header header
-        zero(&header)
-        header.sent_hlc, header.hlc, header.flags = self.clock.last, request.hlc, QUIET
-        header.actor = request.actor
+        name_sweep(&header, request, self.roster.actor)
+        header.sent_hlc, header.flags = self.clock.last, QUIET
         frame = make_frame(SWEEP, &header, PyBytes_AS_STRING(request.key), 1, b"", 0)
-        self.holds.release(request.key[0], request.hlc)
+        self.holds.release(request.key[0], header.actor, header.annotation, header.hlc)
         for member in request.answers.members:
             if member != self.roster.me:
                 self.env.send(member, frame)
@@ -305,6 +394,38 @@ cdef class Sweeps(Course):
     def missing(self, answers):
         return ", ".join([self.roster.name_of(member) for member in answers.members
                           if not self.roster.is_alive(member)])
+
+
+cdef void name_sweep(Header* header, Sweep request, uint64_t actor) noexcept:
+    zero(header)
+    header.hlc, header.actor = request.hlc or request.announced_hlc, actor
+    header.annotation = request.announced_hlc
+
+
+cdef tuple flush_of(Sweep request, uint64_t actor):
+    return request.key[0], actor, request.announced_hlc, request.hlc
+
+
+cdef inline bint is_last_round(Sweep request) noexcept:
+    """Return whether its stamp has passed the clocks of enough members. What is newer has come beside it."""
+    return request.rounds != 0 or request.announced_hlc != 0
+
+
+cdef int sweep_here(Sweeps sweeps, Sweep request) except -1:
+    try:
+        sweeps.replica.sweep(request.key[0], request.hlc, request.actor)
+    except StoreError as error:
+        request.text = str(error)
+        return 0
+    sweeps.holds.admit(request.key[0], request.hlc)
+    if request.state == INSISTING:
+        sweeps.grantor.give_anew()
+        request.lease_left_ms = max(request.lease_left_ms, sweeps.grantor.left_ms())
+    if sweeps.roster.me in request.answers.members:
+        request.tally.ask(OWN)
+        request.answers.ask(sweeps.roster.me)
+        sweeps.commits.add(request)
+    return 0
 
 
 cdef reconcile(Tally tally, answers, int me):

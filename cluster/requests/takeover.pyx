@@ -24,10 +24,9 @@ from functools import partial
 
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
 from cluster.requests.charging cimport charge_probe
-from cluster.requests.reads cimport Read, lend
+from cluster.requests.reads cimport Read, WritersOwnSink, lend
 from cluster.requests.request cimport Request, Sink
 from cluster.requests.successors cimport end_with_successor
-from cluster.requests.unfinished_writes cimport WritersOwnSink
 from cluster.requests.write cimport (
     AT_COORDINATOR, AT_DELEGATE, FINAL, IN_DOUBT, NEWER_IN_PROBE, PROBING, yields)
 from cluster.requests.writes cimport Writes

@@ -50,6 +50,7 @@ cdef class StampedRequest(Request):
     cdef readonly uint64_t newest_hlc      # of what it has met
     cdef readonly int rounds               # how often it was overtaken, and went on
     cdef readonly uint64_t heard_until_ms  # answers count until then, though its client has been told
+    cdef uint64_t place                    # of its stamp among the open ones (own_stamps.pyx), or 0
     cdef readonly Exposure exposure
     cdef Exposure exposure_if_refused      # by all who were sent the current attempt
     cdef uint32_t recipients               # the replicas of that attempt that have not refused it

@@ -18,7 +18,6 @@ from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 cdef enum:
     PLACES = 1 << 14
-    SLOT_RANGES = 1 << 10
 
 
 cdef class Writes(Course):
@@ -29,7 +28,6 @@ cdef class Writes(Course):
     cdef LeaseWaits waits
     cdef Spares spares
     cdef int[PLACES] under_way             # how many writes are, by a hash of their keys
-    cdef uint64_t[SLOT_RANGES] unsettled_hlc       # the last stamp that was handed over, or has failed
     cdef Environment env
     cdef Replica replica
     cdef Clock clock
@@ -53,8 +51,7 @@ cdef class Writes(Course):
     cdef int count(self, Write request, int change) except -1
     cdef int stop_counting(self, Write request) except -1
     cdef bint is_under_way(self, const char* key) except -1
-    cdef int hand_over(self, Write request) except -1
-    cdef bint is_settled(self, const char* key, uint64_t hlc) except -1
+    cdef int succeed(self, Write request) except -1
     cdef int receive_late(self, Write request, const Frame* frame) except -1
     cdef int apply_mine(self, Write request) except -1
     cdef int apply_changes(self, Write request) except -1

@@ -19,10 +19,11 @@ from functools import partial
 
 from cluster.bus.headers cimport WriteHeader, clear_header, take_header
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, SUCCESS
+from cluster.bus.roster cimport has_local_log, is_logged_level
 from cluster.bus.waits cimport FOR_DISK_READ, FOR_LOCK, begin_wait, end_wait
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, HINTED, MISSED, OUTCOME, PASSES_PINS, SOLE, STRICT,
-    SUPERSEDED, TOMBSTONE, WRITE, Frame, Header, bundle_body, complaint_in, make_frame,
+    ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, DELEGATED, HINTED, MISSED, ONCE, OUTCOME, PASSES_PINS,
+    SOLE, STRICT, SUPERSEDED, TOMBSTONE, WRITE, Frame, Header, bundle_body, complaint_in, make_frame,
 )
 from cluster.centre_relay.fanout cimport ask_replicas
 from cluster.errors import StoreError
@@ -37,6 +38,8 @@ from cluster.requests.write cimport (
     BLOCKED, DELEGATED_STAMP, FINAL, LOGGED_STAMP, MISSED_AT_REPLICA, NEWER_AT_REPLICAS, NEWER_HERE,
     PERHAPS_STORED, SENDERS_STAMP, STORING, TURNED_DOWN, UNSENT, is_one_blind, is_plain, is_stamped_elsewhere,
     may_restamp, restampable, yields)
+from cluster.settling.account cimport Stamps, bit_of
+from cluster.settling.own_stamps cimport SUCCEEDED, WEAKLY
 from cluster.storage.missed_writes cimport missed_in
 from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN
 from cluster.versions.row cimport Row
@@ -87,6 +90,7 @@ cdef class Writes(Course):
         request.key, request.hlc = (<Version>changes[0]).key, greatest_hlc(changes)
         request.actor = self.roster.actor
         if self.clock.agreed:
+            open_stamps(self, request)
             self.coordinate(request)
         else:
             self.requests.finish(request, NO_QUORUM, outcome.NO_AGREED_TIME)
@@ -151,14 +155,15 @@ cdef class Writes(Course):
         """A new dot, greater than all seen."""
         cdef Version change
         if request.hlc:
+            self.requests.abandon_stamp(request)
             request.give_up_stamp()
         request.hlc = self.clock.tick()
         if request.changes is None:
             request.actor = self.roster.actor
-            return 0
+            return open_stamps(self, request)
         request.changes = [change if change.actor & 1 or change.annotation
                            else change.stamped(request.hlc, self.roster.actor) for change in request.changes]
-        return 0
+        return open_stamps(self, request)
 
     cdef int send_round(self, Write request) except -1:
         if not self.has_newest_plan(request) and not must_be_stored(request):
@@ -186,17 +191,11 @@ cdef class Writes(Course):
         """Whether a write of a stored key may still be on its way from here to a replica."""
         return self.under_way[place_of(key)] != 0
 
-    cdef int hand_over(self, Write request) except -1:
-        """Another node, or the commit log, goes on with a write."""
-        note_unsettled(self, request)
-        return self.stop_counting(request)
-
-    cdef bint is_settled(self, const char* key, uint64_t hlc) except -1:
-        """Return whether this node's write of a stored key with this stamp is known to have succeeded here.
-        Then enough replicas have it, and nobody will store it again."""
-        if hlc == self.unsettled_hlc[slot_range_of(key)] and not self.is_under_way(key):
-            reached("a command sees an own write that was handed over")
-        return not self.is_under_way(key) and hlc > self.unsettled_hlc[slot_range_of(key)]
+    cdef int succeed(self, Write request) except -1:
+        """End a write that has met its level under its present stamp."""
+        if request.place and self.env.broken_invariant is None:
+            self.requests.end_stamp(request, SUCCEEDED if is_at_majority(self.roster, request) else WEAKLY)
+        return self.requests.finish(request, SUCCESS, None)
 
     cdef bint has_newest_plan(self, Write request) except -1:
         """This node's own replica takes no write by an older one, as no other replica does: it may have been
@@ -248,7 +247,7 @@ cdef class Writes(Course):
             if answer == TAKEN and request.owner != LOGGED_STAMP:
                 spares = self.spares.of_write(request, self.roster.living(plan) & ~tally.acks & ~tally.open)
         self.send_to(request, plan.everywhere & ~tally.acks & ~tally.open, spares)
-        if request.sloppy and not tally.need.possible(0, tally.open):
+        if request.sloppy and not tally.need.possible(tally.acks, tally.open):
             self.fallbacks.ask(request)
         return self.judge(request)
 
@@ -285,7 +284,7 @@ cdef class Writes(Course):
             request.tally.refuse(bit)
             request.text = str(error)
             self.commits.refused(request)
-            self.leases.holder.drop(request.plan.partition)
+            self.leases.holder.note_refusal(request.plan.partition)
             return REFUSED_HERE
         if request.level != QUORUM and request.plan.partition >= 0:
             note_own_write(self, request)
@@ -355,6 +354,7 @@ cdef class Writes(Course):
             body = bundle_body(request.changes)
             return make_frame(BUNDLE, <Header*>&header, request.key, SLOT_BYTES, body, len(body))
         header.flags |= AWAITED | PASSES_PINS * passes_pins(self, request)
+        header.flags |= STRICT if request.flags & ONCE else 0
         header.unheard = unheard
         return make_frame(WRITE, <Header*>&header, request.key, len(request.key), body, len(body))
 
@@ -410,9 +410,10 @@ cdef class Writes(Course):
 
     cdef int receive_late(self, Write request, const Frame* frame) except -1:
         """A write that was taken over had gone well where it was forwarded to."""
-        if frame.header.hlc == request.hlc and frame.header.status == SUCCESS:
-            return self.requests.finish(request, SUCCESS, None)
-        return 0
+        if frame.header.hlc != request.hlc or frame.header.status != SUCCESS:
+            return 0
+        return self.requests.finish(request, SUCCESS, None) if frame.header.flags & DELEGATED else (
+            self.succeed(request))
 
     cdef int meet_newer(self, Write request, uint32_t bit, uint64_t newest_hlc) except -1:
         """A replica has something newer. If that is from a clock that is too far ahead, stamping past
@@ -460,7 +461,7 @@ cdef class Writes(Course):
                 self.leases.holder.mark(request.plan, request.key, tally.acks, request.beat)
             if tally.older and request.changes is None:
                 self.journal.note(request.key, request.hlc, request.actor, request.tombstone, request.value)
-            return self.requests.finish(request, SUCCESS, None)
+            return self.succeed(request)
         if tally.older and tally.open and not tally.need.met(tally.acks):
             pass_over_silent(self, request)
         if tally.hopeful():
@@ -487,8 +488,6 @@ cdef class Writes(Course):
         cdef Write request = <Write>any_request
         cdef uint32_t missed
         self.stop_counting(request)
-        if request.result != SUCCESS and request.exposure != UNSENT:
-            note_unsettled(self, request)
         if request.plan.partition < 0 or not request.tally.acks | request.tally.beside:
             return 0
         missed = request.tally.missing(request.plan.everywhere)
@@ -559,15 +558,30 @@ cdef bint is_followed(Writes writes, Write request, const AckHeader* ack) except
     return True
 
 
-cdef inline int note_unsettled(Writes writes, Write request) except -1:
-    cdef int index = slot_range_of(request.key)
-    writes.unsettled_hlc[index] = max(writes.unsettled_hlc[index], request.hlc)
+cdef int open_stamps(Writes writes, Write request) except -1:
+    """Enter the stamps that this node has given to the blind versions of a write into its account."""
+    cdef Stamps stamps = Stamps(request.hlc, request.hlc, bit_of(request.key))
+    cdef Version change
+    if request.changes is not None:
+        stamps = Stamps(request.hlc + 1, request.hlc, 0)
+        for change in request.changes:
+            if change.actor == writes.roster.actor and not change.annotation:
+                stamps.first_hlc = min(stamps.first_hlc, change.hlc)
+                stamps.keys |= bit_of(change.key)
+    if stamps.keys:
+        request.place = writes.requests.stamps.open(stamps)
     return 0
 
 
-cdef inline int slot_range_of(const char* key) noexcept:
-    """Neighbouring slots share a range, as they share a partition and its coordinator."""
-    return (<uint8_t>key[0] << 4 | <uint8_t>key[1] >> 4) & (SLOT_RANGES - 1)
+cdef inline bint is_at_majority(Roster roster, Write request) except -1:
+    """Return whether a write that has succeeded has a majority of all replicas. Another coordinator does not
+    say whether it has counted fallbacks, so that is assumed while this node would."""
+    if request.level != QUORUM and (
+            not is_logged_level(request.plan, request.level) or has_local_log(request.plan, request.level)):
+        return False
+    if request.target < 0 and not request.was_forwarded:
+        return request.tally.need.met(request.tally.acks)
+    return request.tally.need.possible(0, roster.living(request.plan))
 
 
 cdef int pass_over_silent(Writes writes, Write request) except -1:

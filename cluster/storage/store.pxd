@@ -17,11 +17,6 @@ cdef struct Span:              # borrowed bytes
     uint32_t size
 
 
-cdef struct Quotation:         # a part of a record that is a later value of another key
-    Span key
-    size_t start, size
-
-
 cdef class Store:
     cdef readonly size_t patched_bytes_min     # of a value that may be logged or sent as a patch
     cdef public uint64_t admitted_bytes        # of clients' write commands, until the owner resets it
@@ -31,8 +26,6 @@ cdef class Store:
     cdef int read_from(self, const char* key, uint32_t key_bytes, uint64_t floor_hlc,
                        Row* out) except -1
     cdef int write(self, const char* key, uint32_t key_bytes, const Row* row) except -1
-    cdef int write_quoting(self, const char* key, uint32_t key_bytes, const Row* row,
-                           const Quotation* quotations, size_t count) except -1
     cdef bint read_recent(self, bytes key, Row* out) except -1
     cdef bytes patch_for(self, Span base, bytes value)
     cdef bint apply_patch(self, Span base, Span patch, char* out, size_t size) except -1

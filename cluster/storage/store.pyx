@@ -24,12 +24,6 @@ cdef class Store:
         """Store a version; an older one than what is there changes nothing. Raises WriteRefused."""
         raise NotImplementedError
 
-    cdef int write_quoting(self, const char* key, uint32_t key_bytes, const Row* row,
-                           const Quotation* quotations, size_t count) except -1:
-        """`write` for one of the node's own records, which may then take less room in the log. The
-        quotations ascend."""
-        raise NotImplementedError
-
     def keep_entries(self, bytes key, uint64_t hlc, bytes body, list values):
         """`keep` for a record that is only read after a restart, and whose ascending LongValues
         (commits/patched_entries.pxd) will be written under their own keys. Raises WriteRefused."""

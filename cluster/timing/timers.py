@@ -78,7 +78,8 @@ MEET = Timer(1000, 4)                  # for the connections to replicas that we
 VERDICT = Timer(30, 1)                 # beyond a time-out, for its coordinator to say who was silent
 COORDINATOR = Timer(400, 2)            # for the coordinator of a write in doubt, before the log decides
 DOUBT = Timer(600, 3)                  # for a later write, which may wait for the lost coordinator's lease
-UNFINISHED_WRITE = Timer(400, 5)       # for a write that a read has met to end, perhaps in the log
+SETTLING = Timer(40, 2)                # for a write that a read has met to end, before the log is asked
+UNFINISHED_WRITE = Timer(400, 5)       # the same at cluster version 4, where the read then shows it
 ASK_DOCUMENT = Timer(100, 1)           # between two requests for a newer document
 JOB = Timer(0, 7)                      # at least, for a forwarded command: an election, reads, its entry
 
@@ -93,6 +94,7 @@ HANDOVER = Timer(600, 2)               # for a read lease to end, and the next h
 VOTE = Timer(500, 1)                   # before a voter is asked again
 HEAD_START = Timer(150, 1.5)           # for a winner's first entry, or two could depose each other for ever
 PRECEDENCE = Timer(500, 3)             # for so long a new campaign, or a new leader, does not give way
+INTERIM = Timer(0, 7)                  # for so long a new leader does not hand over to the preferred replica
 REDIRECT = Timer(300, 2)               # for so long commands go to the leader that was found
 ASIDE = Timer(1000, 3)                 # for so long the next replica leads in place of one with a bad disk
 ESTABLISH = Timer(2000, 4)             # of a campaign that no command waits for

@@ -489,8 +489,7 @@ copies("replication-factor", Copies(), "3",
        "Copies of each key when the cluster is founded, in all or in each data centre; KV.REPLICATION "
        "changes them.", ours=True, needs=CLUSTER)
 copies("read-consistency", Level(), "QUORUM",
-       "Replicas that must answer a read, where no request, connection or user says otherwise. SERIAL is "
-       "for those three only.",
+       "Replicas that must answer a read, where no request, connection or user says otherwise.",
        mutable=True, ours=True, needs=CLUSTER)
 copies("write-consistency", Level("ANY"), "QUORUM",
        "Replicas that must take a write before its OK; for ANY, a hint on any node will do.",

@@ -328,7 +328,7 @@ class Level(Kind):
 
     names: tuple[str, ...] = (
         *("ONE", "TWO", "THREE", "QUORUM", "ALL"),
-        *("LOCAL_ONE", "LOCAL_QUORUM", "EACH_QUORUM"),
+        *("LOCAL_ONE", "LOCAL_QUORUM", "EACH_QUORUM", "SERIAL"),
     )
 
     def __init__(self, *further):

@@ -38,7 +38,7 @@ from resp_kv.routing.pipeline.batches cimport Words, enqueue_words
 from resp_kv.routing.pipeline.counted_replies cimport end_key_use
 from resp_kv.routing.pipeline.pipeline cimport (
     AS_CONTEXT, AS_OK, AS_VALUE, AS_VERSIONS, BEGUN, HELD_BACK, JOINED_USE, Asked, PendingReply, Pipeline,
-    check_slot, slot_in, stored_bytes)
+    check_slot, serves_serial_plainly, slot_in, stored_bytes)
 from resp_kv.routing.pipeline.slow_replies cimport keep_plain_words
 from resp_kv.routing.route cimport ORDERED, PLAIN_READ, Kind, kind_of
 
@@ -304,6 +304,9 @@ cdef inline int start_with_keys(Connection c, Pipeline pipeline, Command row,
     cdef Access access = access_of(c, row, has_one_key)
     if not row.is_write and row.route != SCRIPT and read_here(c, pipeline, row, access):
         return DONE
+    if (pipeline.is_serial(True) or pipeline.is_serial(False)) and row.plain and words == NULL and (
+            serves_serial_plainly(pipeline, c.keyspace.database) and not c.watched):
+        return GENERAL_PATH if access == UPDATES else start_plain(c, pipeline, row, NULL)
     cdef Kind kind = kind_of(pipeline.coordinator.roster, c.keyspace.database, access,
                              1 if c.reads_one_replica else pipeline.read_level, pipeline.write_level,
                              pipeline.flags)

@@ -15,11 +15,11 @@ from cluster.bus.results cimport SUCCESS
 from cluster.bus.waits cimport end_wait, swap_ending
 from cluster.placement.keys cimport DATABASE_AT
 from cluster.requests.coordinator cimport Coordinator
-from cluster.requests.reads cimport Read, lend
+from cluster.requests.reads cimport Read, lend, needs_job
 from cluster.requests.request cimport Request, Sink
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.head cimport is_head
-from cluster.versions.row cimport Row, is_held
+from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state cimport take_shown
 from libc.stdint cimport uint64_t
@@ -62,13 +62,14 @@ cdef class Part(Sink):
             return self.end(None, request.text)
         if type(request) is not Read:
             return self.end(OK, None)
+        if needs_job(<Read>request):
+            self.is_plain, job = False, self.whole.job_of(self)
+            job.is_unsettled = job.must_lock = (<Read>request).is_unsettled
+            self.whole.router.run(job, (<object>self).end)
+            return 0
         if not (<Read>request).found:
             return self.consulted(NULL, 0)
         lend(<Read>request, &row)
-        if is_held(&row):                  # only a job can wait for the transaction
-            self.is_plain = False
-            self.whole.router.run(self.whole.job_of(self), (<object>self).end)
-            return 0
         return self.show(&row)
 
     cdef int show(self, const Row* row) except -1:

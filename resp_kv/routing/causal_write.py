@@ -10,12 +10,12 @@ from typing import Any
 from cluster.quorum import outcome
 from cluster.quorum.failure import Failure, refusal
 from cluster.quorum.levels import stamping_level
-from cluster.requests.request import Sink
+from cluster.requests.reads import WritersOwnSink
 
 POLL_MS = 2
 
 
-class CausalWrite(Sink):  # type: ignore[misc]  # a compiled class without a stub
+class CausalWrite(WritersOwnSink):  # type: ignore[misc]  # a compiled class without a stub
     """Runs a KV.SET or KV.DEL with a context, and calls `then(encoded reply, Failure)` once."""
 
     def __init__(self, router: Any, job: Any, then: Callable[[bytes | None, str | None], None]) -> None:

@@ -1,4 +1,5 @@
-"""Reads that meet a key which a transaction across slots holds (cluster/atomic/marking.pyx)."""
+"""Reads that meet a key which a transaction across slots holds (cluster/atomic/marking.pyx), or whose
+version is not settled (cluster/requests/settling_reads.pyx)."""
 
 from collections.abc import Callable
 from typing import Any
@@ -18,8 +19,12 @@ def shows_only_values(job: Job) -> bool:
         and row.name not in SHOWING_DEADLINES for row, _ in commands)
 
 
-def read_as_job(router: Any, name: bytes, key: bytes, resp: int, levels: Any,
+def read_as_job(router: Any, name: bytes, request: Any, resp: int, levels: Any,
                 then: Callable[[bytes | None, Any], object]) -> None:
-    """Repeat the plain read of a stored key as a job, which can wait."""
+    """Repeat the request of a plain read as a job, which can wait, or go through the commit log."""
+    key = request.key
     db = [keyspace.database for keyspace in router.node.keyspaces].index(key[DATABASE_AT])
-    router.run(Job(router.node.commands[name], [name, named_in(key)], db, resp, None, levels), then)
+    job = Job(router.node.commands[name], [name, named_in(key)], db, resp, None, levels)
+    job.is_unsettled = job.must_lock = request.is_unsettled
+    job.deadline = request.deadline if request.is_unsettled else None
+    router.run(job, then)

@@ -79,6 +79,7 @@ class DotRead(Job):
 def read_dot(router, job, key, then):
     """Read the dot of a key in the database of a job: `then(dot, error)`."""
     read = DotRead(row_of([b"watch"]), [b"WATCH", key], job.db, job.resp, job.home, job.levels)
+    read.shows_any = True                  # the transaction that follows compares the dot in the log
     router.run_unlocked(read, lambda _, error: then(read.dot, error))
 
 

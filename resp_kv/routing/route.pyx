@@ -17,10 +17,11 @@ writes need no leader.
 """
 
 cimport cython
-from cluster.bus.roster cimport is_logged_level
+from cluster.bus.roster cimport has_local_log, is_logged_level
 from cluster.commits.logs cimport CommitLogs
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, WHOLE
 from cluster.quorum.plan cimport Plan
+from cluster.settling.settled cimport applies_to
 from resp_kv.routing.access cimport OVERWRITES, READS_KEY, READS_KEYS, UPDATES
 
 from cluster.quorum import levels
@@ -119,8 +120,8 @@ cdef bint needs_ticket(Coordinator coordinator, Job job, Plan plan, Kind kind, i
 cdef Leader choose_log(Coordinator coordinator, Job job, Plan plan):
     """Return the Leader of the commit log that a job goes through at this node, or None.
 
-    A plain write of one key needs no log, but it joins one that this node leads anyway, to stay in order with
-    what is staged. It needs one while this replica is refilled: without a log, DEL has to read that."""
+    A SET of one key needs no log, but it joins one that this node leads anyway, to stay in order with what is
+    staged. A DEL needs one for its count, and cannot do without while this replica is refilled."""
     cdef Roster roster = coordinator.roster
     cdef CommitLogs logs = <CommitLogs>coordinator.logs
     cdef Leader leader = logs.leader_for(plan, job.level())
@@ -132,8 +133,22 @@ cdef Leader choose_log(Coordinator coordinator, Job job, Plan plan):
     if job.needs_log or coordinator.replica.refilling[plan.partition] or coordinator.replica.refilling[SLOTS]:
         return leader
     if len(job.stored) == 1 and not leader.holds_lease() and kind_of_job(roster, job) == PLAIN_WRITE:
-        return None
+        return leader if is_counted_in_log(coordinator, job, plan) else None
     return leader
+
+
+cdef bint is_counted_in_log(Coordinator coordinator, Job job, Plan plan) except -1:
+    """Return whether a plain write tells its client what it has found, as DEL does, and so needs the log."""
+    return (not job.has_no_leader and applies_to(coordinator.settled, <bytes>job.stored[0])
+            and not has_local_log(plan, job.level()) and not job.only_overwrites())
+
+
+cdef bint may_delete_without_log(Coordinator coordinator, Job job) except -1:
+    """Return whether a job has been sent to the log for nothing but an exact count."""
+    cdef Plan plan = coordinator.roster.plan_of(<bytes>job.stored[0])
+    return (len(job.stored) == 1 and kind_of_job(coordinator.roster, job) == PLAIN_WRITE
+            and is_counted_in_log(coordinator, job, plan) and not job.needs_log
+            and not (coordinator.replica.refilling[plan.partition] or coordinator.replica.refilling[SLOTS]))
 
 
 cdef bint can_recover(Coordinator coordinator, Plan plan, int level) except -1:

@@ -42,6 +42,7 @@ from resp_kv.routing.causal_write import CausalWrite
 from resp_kv.routing.durability.counting import Durability
 from resp_kv.routing.durability.questions import DURABILITY
 from resp_kv.routing.execute.command_keys import KEY_TOO_LONG
+from resp_kv.routing.execute.flush_visits import FlushLog
 from resp_kv.routing.execute.plain_writes import PlainWriteLog
 from resp_kv.routing.flush import start_flush
 from resp_kv.routing.migrate import ClusterMigration
@@ -77,7 +78,7 @@ class Router:
         self.services = {SCAN_REQUEST: self.scans.answer,
                          DURABILITY: lambda body, then, _: self.durability.questions.answer(body, then)}
         self.across = Scheduler(self)    # of the transactions across slots
-        coordinator.use_log(PlainWriteLog(self))
+        coordinator.use_log(PlainWriteLog(self), FlushLog(self))
 
     def new_pipeline(self, client):
         node = self.node

@@ -9,11 +9,11 @@ from collections.abc import Callable
 from typing import Any
 
 from cluster.quorum.levels import BadLevel, stamping_level
-from cluster.requests.request import Sink
+from cluster.requests.reads import WritersOwnSink
 from cluster.versions.state import DamagedState, from_record
 
 
-class LastStamp(Sink):  # type: ignore[misc]  # a compiled class without a stub
+class LastStamp(WritersOwnSink):  # type: ignore[misc]  # a compiled class without a stub
     """Calls `then(hlc, actor)` once, for the Request of a blind write that has succeeded."""
 
     def __init__(self, write: Any, then: Callable[[int, int], None]) -> None:

@@ -16,6 +16,7 @@
     credulous    the failure detector sees no silence
     silent       acknowledgements do not say who answers reads alone
     complacent   replicas say that nobody has missed a write
+    premature    a node says that its write has ended as soon as it is asked
     offhand      commands that read and write go without the commit log
     generous     with strict quorums hints count all the same
     rewriting    EXPIRE and PERSIST write the value that they saw once more
@@ -162,6 +163,15 @@ class Complacent(Honest):
         _, _, header, key, body = split_frame(frame)
         body = b"".join([TOLD.pack(partition, since, 0) for partition, since, _ in TOLD.iter_unpack(body)])
         node.coordinator.receive_bytes(member, link, frame_of("n", key, body, **header))
+        return True
+
+
+class Premature(Honest):
+    def tampers(self, node, member, link, frame):
+        if frame[8:9] != b"y":
+            return False
+        header = split_frame(frame)[2]
+        node.answer_frame(link, frame_of("z", hlc=header["hlc"], actor=header["actor"]))
         return True
 
 
@@ -422,7 +432,7 @@ def answer(node, link, header, kind="A", **fields):
 
 
 CANARIES = {"": Honest, "forgetful": Forgetful, "lenient": Lenient, "hasty": Hasty, "lazy": Lazy,
-            "vouching": Vouching,
+            "vouching": Vouching, "premature": Premature,
             "sociable": Sociable, "silent": Silent, "offhand": Offhand, "complacent": Complacent,
             "impatient": Impatient, "squeamish": Squeamish, "placid": Placid, "amnesiac": Amnesiac,
             "boastful": Boastful, "deaf": Deaf, "generous": Generous, "credulous": Credulous,

@@ -8,6 +8,7 @@ reads a key with versions keeps the context, and may write with it much later, o
 from cluster.versions.state import live
 from tests.sim.checkers import COUNT, Violation
 from tests.sim.history import NO, OK, UNKNOWN, Operation, Past
+from tests.sim.linear import SEES
 from tests.sim.requests import Call, commands_of, is_plain_get
 
 PATIENCE_TIMEOUTS = 3          # behind others of the same key, each of which may take the longest time-out
@@ -60,7 +61,7 @@ class Client:
             self.end(operation, NO, "connection refused")
             return
         operation.generation = node.generation
-        level = operation.level if operation.kind == "GET" or operation.level == "SERIAL" else "QUORUM"
+        level = operation.level if operation.kind in SEES or operation.level == "SERIAL" else "QUORUM"
         node.deliver(node.request_arrives, Call(operation, self.commands_of(operation),
                                                 self.world.canary.read_level(operation, level)))
 
@@ -70,7 +71,8 @@ class Client:
     # -- what to do ----------------------------------------------------------------------------
 
     def draw(self, key):
-        if self.world.options.flushing and self.flushing.random() < self.world.options.flushing:
+        if self.world.options.flushing and self.flushing.random() < self.world.options.flushing and (
+                key.mode != "serial" or self.world.options.orders_plain_commands):
             return self.draw_flush()
         if self.annotates(key):
             return self.draw_annotation(key)
@@ -83,7 +85,7 @@ class Client:
             operation.item = (b"%d" % operation.number if kind == "ADD"
                               else self.random.choice(self.met[key.name]))
             return operation
-        operation.tombstone = kind in ("DEL", "BURY")
+        operation.tombstone = kind in ("DEL", "BURY", "DROP")
         if not operation.tombstone and operation.writes and kind != "INCR":
             operation.value = b"v:%d:" % operation.number + b"x" * self.random.choice((0, 10, 300))
             if kind == "SET" and self.random.random() < self.world.options.expiring:
@@ -104,6 +106,8 @@ class Client:
     def draw_kind(self, key):
         chance = self.random.random()
         if key.mode == "serial":
+            if chance > 1 - self.world.options.dropping:
+                return "DROP"
             return "SEE" if chance < 0.45 else "STORE" if chance < 0.65 else "SWAP"
         if chance < 0.45 or (key.mode == "single" and key.owner != self.number):
             return "GET"

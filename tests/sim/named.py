@@ -55,6 +55,7 @@
     swept     FLUSHALL again and again, while partitions go to other nodes and two of these are killed or
               freeze
     serial    few keys, written and read at level SERIAL alone, by clients who hardly think, in any weather
+    linear    the same at QUORUM, with DEL and FLUSHDB, and in some runs beside SERIAL
     truant    a replica misses writes that no hint tells it of, and gets new leases before any repair
     sharer    all three replicas share a lease. Then the coordinator and the last one do not hear each other:
               only the acknowledgements of the second say that the last one still answers reads alone
@@ -392,6 +393,14 @@ def serial(seed):
     return options
 
 
+def linear(seed):
+    options, random = serial(seed), stream(seed, "linear")
+    options.scenario, options.dropping = "linear", random.choice((0, 0.15, 0.35))
+    options.serial_levels = ("QUORUM",) * 3 + ("SERIAL",) * random.choice((0, 0, 1))
+    options.flushing = random.choice((0, 0, 0.03))
+    return options
+
+
 def truant(seed):
     options, random = begin("truant", seed, nodes=3, sharing=True, sloppy=False, hints=False,
                             documents=0, heal_ms=3000, last_ms=2900, modes=("plain",), expiring=0.0,
@@ -474,6 +483,7 @@ SCENARIOS = {"whole-disk": whole_disk, "bank-disk": bank_disk, "watches": watche
              "shipped": shipped, "tempest": tempest, "whole-full": whole_full, "bystanders": bystanders}
 SCENARIOS |= {name: partial(listeners, name) for name in ("tracking", "expiry", "subscriptions")}
 SCENARIOS["contended"] = contended
+SCENARIOS["linear"] = linear
 SCENARIOS["local-pushes"] = local_pushes
 SCENARIOS["across"] = across
 SCENARIOS["markers"] = markers

@@ -9,15 +9,19 @@ Nothing here decides anything. It looks at two places below the router:
 
 from contextlib import contextmanager
 from functools import partial
+from types import SimpleNamespace
 from unittest.mock import patch
 
 from cluster.bus.wire import QUIET, SUPERSEDED, split_frame
 from cluster.placement.keys import DATABASE_AT, RECEIPTS
 from cluster.quorum.failure import as_failure
+from cluster.requests.reads import Read
 from cluster.requests.write import StampOwner, Write
 from cluster.storage.keyspace import Keyspace
 from cluster.versions.state import State, from_record, winner
 from resp_kv.routing.execute.plain_writes import PlainWriteJob, PlainWriteLog
+from resp_kv.routing.held_reads import read_as_job
+from resp_kv.routing.pipeline import pipeline
 from tests.sim.canaries import STATUS_AT
 from tests.sim.checkers import check_alive
 from tests.sim.clock import EPOCH_MS
@@ -78,7 +82,7 @@ class ObservedNode(ServingNode):
         operation, made = call.operation, self.requests_made_by(call)
         if made:
             self.reading[operation] = made[0]
-        else:
+        elif not call.is_read_as_job:
             operation.seen = self.replica.known(operation.key.stored)
             self.reading[operation] = None
 
@@ -86,14 +90,15 @@ class ObservedNode(ServingNode):
         """A KV.GET is answered from a request as a GET is, unless the Witness sees its handler run."""
         if made := self.requests_made_by(call):
             call.operation.seen, self.reading[call.operation] = None, made[0]
-        elif call.operation.seen is None:
+        elif call.operation.seen is None and not call.is_read_as_job:
             call.operation.seen = state_of(record_of(self.store, call.operation.key.stored))
 
     def requests_made_by(self, call):
         requests = self.coordinator.requests
         last = max(requests.pending, default=0)
         super().request_arrives(call)
-        return [request for number, request in requests.pending.items() if number > last and request.key]
+        return [request for number, request in requests.pending.items()
+                if number > last and request.key and isinstance(request, Read)]
 
     def expect(self, operation):
         if operation.kind in ("SET", "FLUSH"):
@@ -217,7 +222,7 @@ class ObservedNode(ServingNode):
 
 
 def note_seen(operation, request):
-    if request is not None and request.succeeded and operation.seen is None:
+    if request is not None and request.succeeded and not request.is_unsettled and operation.seen is None:
         operation.seen = State() if not request.found else from_record(
             request.hlc, request.actor, request.expiry_word, request.annotation, request.tombstone,
             request.value)
@@ -270,7 +275,8 @@ class Witness:
         try:
             with (patch.object(PlainWriteJob, "run_for", lambda *words: self.write_anew(run_for, *words)),
                   patch.object(PlainWriteLog, "accepts", lambda *words: self.ask_log(accepts, *words)),
-                  patch.object(PlainWriteLog, "write", lambda *words: self.enter_log(write, *words))):
+                  patch.object(PlainWriteLog, "write", lambda *words: self.enter_log(write, *words)),
+                  patch.object(pipeline, "read_as_job", self.read_as_job)):
                 yield
         finally:
             for row, handler in zip(rows, handlers):
@@ -290,6 +296,17 @@ class Witness:
         if operation.key.mode == "bag":
             return self.change_hash(operation, keyspace.view, call)
         return self.write_string(operation, keyspace.view, call)
+
+    def read_as_job(self, router, *arguments):
+        """The job of a read that is repeated gets the database that its client has selected."""
+        def run(job, then):
+            job.db = call.number
+            router.run(job, then)
+
+        pending, sockets = arguments[-1].__self__, self.world.running.sockets
+        call = next(call for call in sockets if sockets[call].pipeline is pending.pipeline)
+        call.is_read_as_job = True
+        read_as_job(SimpleNamespace(node=router.node, run=run), *arguments)
 
     def ask_log(self, accepts, log, request):
         is_accepted = accepts(log, request)

@@ -1,6 +1,7 @@
 """A SET that a read of a majority has shown gets no new stamp, which would bring it back over later writes.
 
-docs/decisions/0061-plain-writes.md allows one exception. A second stamp is excused only if all of these hold:
+Cluster version 4 has one exception. In a run that begins with it, a second stamp is excused if all of these
+hold:
 
     1. The database is spread, and the read did not go through the log.
     2. PlainWriteJob gave the stamp, in one committed entry.
@@ -61,6 +62,8 @@ def check_read(key, write, read):
     last = later[-1]
     if key.options.whole_database or read.is_logged:
         fault = "although the log has ordered the read"
+    elif key.options.orders_plain_commands:
+        fault = "although reads show only settled versions"
     elif not all(one.is_logged for one in later):
         fault = "outside the log"
     elif sum(one.is_logged for one in restamps) > 1:

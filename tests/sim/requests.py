@@ -5,7 +5,7 @@
     PUT  BURY                KV.SET and KV.DEL with the context of an earlier read: causal writes
     INCR                     INCR
     ADD  TAKE                HSET of a new field with HINCRBY of the field COUNT; HDEL
-    SEE  STORE  SWAP         GET, SET and GETSET at level SERIAL
+    SEE  STORE  SWAP  DROP   GET, SET, GETSET and DEL, of which only the replies are judged (linear.py)
     EXPIRE  PERSIST          PEXPIREAT and PERSIST
 
 Each operation has a connection of its own. It selects the database of its own number, and all databases are
@@ -31,6 +31,7 @@ class Call:
         write_level = "QUORUM" if operation.kind == "GET" else operation.level
         commands = [("SELECT", operation.number), ("KV.CONSISTENCY", "READ", read_level, "WRITE", write_level,
                                                    "TIMEOUT", operation.timeout_ms), *commands]
+        self.is_read_as_job = False
         self.request = b"".join([encode(*words) for words in commands])
         self.reader, self.replies, self.count = hiredis.Reader(replyError=ReplyError), [], len(commands)
 
@@ -83,5 +84,6 @@ def commands_of(operation):
              "SEE": ("GET", key),
              "STORE": ("SET", key, operation.value),
              "SWAP": ("GETSET", key, operation.value),
+             "DROP": ("DEL", key),
              "EXPIRE": ("PEXPIREAT", key, EPOCH_MS + operation.deadline_ms),
              "PERSIST": ("PERSIST", key)}[kind]]

@@ -7,7 +7,7 @@ sort of fault and storms all occur.
 from dataclasses import dataclass, field
 
 from cluster.centre_relay.sender import FRAME_BYTES_MIN
-from cluster.placement.cluster_version import NEWEST
+from cluster.placement.cluster_version import NEWEST, SETTLED_READS
 from tests.sim.clock import stream
 from tests.sim.faults import KINDS, draw_bad_disks, draw_schedule
 
@@ -33,6 +33,8 @@ class Options:
     operations: int = 25                   # of each client
     key_count: int = 6
     modes: tuple = ("single", "plain", "causal", "causal", "mixed", "counter")     # of keys, see client.py
+    serial_levels: tuple = ("SERIAL",)     # of the commands on keys of mode serial
+    dropping: float = 0.0                  # share of DELs among them
     first_mode: str = ""                   # of the first key, if it is not to be drawn
     elements_max: int = 0                  # that one command adds, where keys are those of elements/
     segment_items: int = 0                 # see elements/growth.py
@@ -138,6 +140,11 @@ class Options:
     def has_fallbacks(self):
         """Whether quorums may fail to overlap, because other nodes count for replicas."""
         return self.sloppy and self.has_spare_nodes
+
+    @property
+    def orders_plain_commands(self):
+        """Whether these are linearizable at QUORUM, too."""
+        return self.first_version >= SETTLED_READS and not self.has_fallbacks
 
     def __str__(self):
         name = f" of {self.scenario}" if self.scenario else ""

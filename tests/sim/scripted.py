@@ -21,6 +21,7 @@ class ScriptedWorld(World):
             "burial": False, "idle_tick_ms": (50, 200), **changes}))
         self.script, self.held = script, []
         self.deliver, self.network.arrive = self.network.arrive, self.arrive
+        self.upgrade.ask_once = lambda: None       # a script keeps its cluster version
         self.hold()
 
     def live(self):
@@ -36,7 +37,7 @@ class ScriptedWorld(World):
         number = len(self.operations)
         operation = Operation(client.number, number, kind, self.keys[0], level, self.need(level), 1000)
         operation.value = b"v:%d" % number if kind in ("SET", "PUT", "STORE") else b""
-        operation.tombstone = kind == "DEL"
+        operation.tombstone = kind in ("DEL", "DROP")
         for name, value in fields.items():
             setattr(operation, name, value)
         client.begin(operation, node)

@@ -1,9 +1,10 @@
-"""`check_once` excuses the counterexamples of decision 0061, and needs each of its conditions for that."""
+"""At cluster version 4, `check_once` excuses two cases, and needs each of its conditions for that."""
 
 from dataclasses import replace
 
 import pytest
 
+from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.timing import timers
 from cluster.versions.state import State, from_record
 from tests.sim.checkers import Violation
@@ -64,21 +65,21 @@ def superseded_without_a_lease(world, reader=0):
 
 @pytest.mark.parametrize("script, excuse", [(around_a_command, MISSED), (around_another_set, UNANSWERED)])
 def test_a_counterexample_uses_the_exception(script, excuse):
-    counts = ScriptedWorld(script).run().once_counts
+    counts = ScriptedWorld(script, first_version=OLDEST).run().once_counts
     assert counts[excuse] == counts[MISSED] + counts[UNANSWERED] == 1
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("reader", [0, 3])
 def test_a_set_that_only_its_coordinator_has_is_shown_after_its_last_stamp(reader):
-    ScriptedWorld(lambda world: superseded_without_a_lease(world, reader)).run()
+    ScriptedWorld(lambda world: superseded_without_a_lease(world, reader), first_version=OLDEST).run()
 
 
 @pytest.mark.slow
 def test_a_read_that_does_not_wait_for_that_sees_it_take_effect_again(monkeypatch):
     monkeypatch.setattr(timers, "UNFINISHED_WRITE", timers.Timer(0, 0))
     with pytest.raises(Violation, match="had only superseded it"):
-        ScriptedWorld(superseded_without_a_lease).run()
+        ScriptedWorld(superseded_without_a_lease, first_version=OLDEST).run()
 
 
 @pytest.mark.slow
@@ -87,9 +88,9 @@ def test_a_sweep_prints_the_counts(capsys):
     assert f" {JUDGED}, " in (printed := capsys.readouterr().out) and MISSED in printed
 
 
-def history(*restamps, read_level="QUORUM", level="QUORUM", **options):
+def history(*restamps, read_level="QUORUM", level="QUORUM", first_version=OLDEST, **options):
     """Return a Key with a SET that ends at 400 us, and a read that has shown it at 200 us."""
-    key = Key("k", b"k", "plain", None, Options(0, **options))
+    key = Key("k", b"k", "plain", None, Options(0, first_version=first_version, **options))
     write = Operation(0, 0, "SET", key, level, 2, 1000)
     read = Operation(1, 1, "GET", key, read_level, 2, 1000)
     write.stamped(*FIRST)
@@ -111,6 +112,7 @@ def test_what_passes_is_counted(restamps, excuses):
 
 
 @pytest.mark.parametrize("key, fault", [
+    (history(EXCUSED, first_version=NEWEST), "only settled versions"),
     (history(EXCUSED, whole_database=True), "has ordered the read"),
     (history(EXCUSED, read_level="SERIAL"), "has ordered the read"),
     (history(replace(EXCUSED, is_logged=False)), "outside the log"),
@@ -153,7 +155,7 @@ def test_a_set_at_all_keeps_its_stamp_under_a_later_set_at_one_that_the_holder_c
         world.hold(lambda source, target, kind: target == 2 and kind == "W")
         write = world.begin("SET", 0, "ALL")
         world.wait_until(lambda: world.held)
-        assert world.ask("GET", 0).shown == write.value
+        assert world.ask("GET", 0, "ONE").shown == write.value
         world.hold()
         world.wait_for_copy(world.ask("SET", 3, "ONE"), 2)
         world.release()
@@ -195,4 +197,4 @@ def test_a_set_that_its_coordinator_shows_by_a_lease_keeps_its_stamp(prepare):
         world.release()
         assert not world.finish(write).stamps.restamps
 
-    ScriptedWorld(script, sharing=True).run()
+    ScriptedWorld(script, sharing=True, first_version=OLDEST).run()

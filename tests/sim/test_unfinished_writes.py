@@ -1,10 +1,13 @@
-"""A read of a majority waits for the end of a write that only a minority has.
+"""At cluster version 4, a read of a majority waits for the end of a write that only a minority has.
 
 In `run`, node 2 is far from the two other replicas. Node 3 is near it, and has no copy.
 """
 
+from functools import partial
+
 import pytest
 
+from cluster.placement.cluster_version import OLDEST
 from cluster.timing import timers
 from tests.sim.checkers import Violation
 from tests.sim.history import OPEN, UNKNOWN
@@ -14,10 +17,11 @@ from tests.sim.search import reaching
 
 ROUND_TRIP_MS = 100
 WAITS = "a read waits for the end of a write"
+older_world = partial(ScriptedWorld, first_version=OLDEST)
 
 
 def run(script, **changes):
-    ScriptedWorld(script, dcs=tuple("aabb"), distance_ms=ROUND_TRIP_MS / 2, **changes).run()
+    older_world(script, dcs=tuple("aabb"), distance_ms=ROUND_TRIP_MS / 2, **changes).run()
 
 
 def turned_down(world, writer=2):
@@ -89,7 +93,7 @@ def test_a_short_time_out_names_the_write():
     def script(world):
         stuck_write(world, 2)
         read = world.finish(world.begin("GET", 2, timeout_ms=2 * ROUND_TRIP_MS), UNKNOWN)
-        assert "a write of the key at" in str(read)
+        assert "a write of the key did not end" in str(read)
 
     run(script)
 
@@ -105,7 +109,7 @@ def test_a_read_that_fallbacks_have_answered_does_not_begin_to_wait_at_its_time_
         for machine in world.machines[:2]:
             machine.start()
 
-    ScriptedWorld(script, nodes=5, dcs=tuple("aabaa"), distance_ms=ROUND_TRIP_MS / 2, sloppy=True).run()
+    older_world(script, nodes=5, dcs=tuple("aabaa"), distance_ms=ROUND_TRIP_MS / 2, sloppy=True).run()
 
 
 def test_within_one_centre_a_read_does_not_wait_for_a_silent_replica_whose_write_has_left_it():
@@ -121,7 +125,7 @@ def test_within_one_centre_a_read_does_not_wait_for_a_silent_replica_whose_write
         world.wait_ms(timers.UNFINISHED_WRITE.near_ms // 2)
         assert read.shown == write.value
 
-    ScriptedWorld(script).run()
+    older_world(script).run()
 
 
 def test_a_set_keeps_its_stamp_once_the_lease_holder_of_another_centre_has_taken_it():
@@ -136,5 +140,5 @@ def test_a_set_keeps_its_stamp_once_the_lease_holder_of_another_centre_has_taken
         assert not world.finish(write).stamps.restamps
         assert world.ask("GET", 1).shown == later.value
 
-    ScriptedWorld(script, dcs=tuple("abcd"), distance_ms=5, replicas=4,
-                  places=[[0, 1, 2, 3]] * PARTITIONS).run()
+    older_world(script, dcs=tuple("abcd"), distance_ms=5, replicas=4,
+                places=[[0, 1, 2, 3]] * PARTITIONS).run()

@@ -133,7 +133,8 @@ class World:
         if self.options.writes_at_one and not self.options.rots:
             key.write_levels = ("ONE",)
         if mode == "serial":
-            key.write_levels = key.read_levels = ("SERIAL",)
+            key.write_levels = key.read_levels = (
+                self.options.serial_levels if self.options.orders_plain_commands else ("SERIAL",))
         return key
 
     def machines_of(self, partition, ever):

@@ -10,7 +10,8 @@ GATES = {name: value for name, value in vars(cluster_version).items()
          if name.isupper() and name not in ("FIRST", "OLDEST", "NEWEST")}
 CODE = [path.relative_to(ROOT) for path in sources(*OURS)]
 CURRENT = [path for path in CODE if "legacy" not in path.with_suffix("").parts]
-LEGACY = [path for path in CODE if path.stem == "legacy" or path.parts[-2:] == ("legacy", "__init__.py")]
+LEGACY = [path for path in CODE if path.name in ("legacy.py", "legacy.pyx")
+          or path.parts[-2:] == ("legacy", "__init__.py")]
 # An `if` that compares with a gate: its block, and that of its `else`.
 BRANCHES = re.compile(rf"(?m)^( *)(?:el)?if .* (<|>=) (?:{'|'.join(GATES)})\b.*:\n((?:\1 .*\n)+)"
                       r"(?:\1else:\n((?:\1 .*\n)+))?")

@@ -10,8 +10,8 @@ from tests.tidy.test_arrows import ROOT, imports_of, sources
 FLOORS = {
     "cluster": (
         "errors branches timing", "versions", "placement quorum collections", "paging", "storage", "items",
-        "environment", "members", "topology", "bus", "centre_relay leases", "requests", "commits", "atomic",
-        "repair", "mending shipping standing", "node",
+        "environment", "members", "topology", "bus", "centre_relay leases", "settling", "requests", "commits",
+        "atomic", "repair", "mending shipping standing", "node",
     ),
     "engine": (
         "errors options", "coding", "entries", "files", "log memory", "tables", "reading",

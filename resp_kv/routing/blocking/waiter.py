@@ -33,6 +33,7 @@ from typing import Any
 
 from cluster.atomic.task import Levels
 from cluster.placement.keys import PREFIX_BYTES, stored_key, unit_of
+from cluster.quorum.outcome import UNSETTLED
 from resp_kv.commands.streams import ids
 from resp_kv.commands.table import COMMANDS
 from resp_kv.errors import CommandError
@@ -208,7 +209,9 @@ class BlockedClient:
             self.client.node.observers.tell_misses(self.client, dry_run.missed)
         if error is None and self.command.name == "xread" and not dry_run.is_left:
             self.note_streams(dry_run)
-        if error is not None:
+        if error == UNSETTLED:
+            self.read_at_coordinators()
+        elif error is not None:
             self.failed(error, error.is_transient)
         elif dry_run.is_left and self.command.name in READING:
             self.read_at_coordinators()
@@ -321,6 +324,8 @@ class BlockedClient:
             self.filter.note_nothing([key for key in keys if of_unit[unit_of(key)] in NOTHING])
         if error is not None and error.is_open and leaves_pending(self.command, self.args):
             found = []                   # the entries of other slots would hide the unknown outcome
+        if self.command.name == "xread" and self.is_new and error and error.code in ("ERR", "WRONGTYPE"):
+            found = []                   # a bad id or key refuses the whole command
         may_withhold = found and not self.is_gone and (pops(self.command) or not self.command.is_write)
         denial = self.denial() if may_withhold else None
         if found and not self.is_gone and denial is None:
@@ -484,6 +489,7 @@ class DryRun(Job):
         self.is_left = False             # it was not run, because `touched` are large or held
         self.seen: Versions = {}
         self.missed: list[bytes] = []    # the keys that get the event `keymiss`
+        self.shows_any = job.row.is_write          # its client is only shown what the leader then finds
 
     def run_for(self, context: Any, view: Any) -> Any:
         view.overlay.passes_marks = True

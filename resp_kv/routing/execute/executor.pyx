@@ -33,6 +33,7 @@ from resp_kv.routing.across.step_job import STEP_REQUEST, StepJob, decoded_step
 from resp_kv.routing.blocking.arguments import pops
 from resp_kv.routing.blocking.at_leader.jobs import WAIT_REQUEST, WaitJob
 from resp_kv.routing.blocking.pop_job import POP_REQUEST, PopJob
+from resp_kv.routing.execute.flush_visits import VISIT_REQUEST, FlushVisit
 from resp_kv.routing.execute.plain_writes import PLAIN_WRITE_REQUEST, PlainWriteJob
 from resp_kv.routing.execute.recovery import ReceiptQuery
 
@@ -53,6 +54,8 @@ cdef int execute_incoming(router, IncomingCommand command) except -1:
             return 0
         if command.body.startswith(STEP_REQUEST):
             job = decoded_step(router, command)
+        elif command.body.startswith(VISIT_REQUEST):
+            job = FlushVisit.decoded(router.coordinator.sweeps, command)
         elif <unsigned char>command.key[DATABASE_AT] == RECEIPTS:
             job = ReceiptQuery.decoded(command)
         elif command.body.startswith(WAIT_REQUEST):

@@ -38,7 +38,7 @@ from resp_kv.resp.buffered cimport SMALL_BUFFER_BYTES, TINY_BUFFER_BYTES
 from resp_kv.resp.encoding cimport encoded_reply, is_reply
 from resp_kv.routing.route cimport (
     FORWARD, LOG, NO_REPLICA, PLAIN_WRITE, QUORUM_READ, UNCHOSEN, choose_route, is_left_to_others,
-    kind_of_job)
+    kind_of_job, may_delete_without_log)
 
 from cluster.atomic.spanning import NOT_TOGETHER
 from cluster.branches import reached
@@ -46,7 +46,8 @@ from cluster.commits.survey import UNDECIDED, Survey
 from cluster.quorum.failure import Cause, Failure, as_failure, refusal, with_remark
 from cluster.quorum.levels import ALL, EACH_QUORUM, LOCAL, QUORUM, deleting_read_level, overwriting_read_level
 from cluster.quorum.outcome import (
-    GIVEN_UP, HALTED, LEADER_CHANGES, MOVED_ON, NO_LEADER, NOT_MERGEABLE, directive_of, of_command, of_level)
+    GIVEN_UP, HALTED, LEADER_CHANGES, MOVED_ON, NO_LEADER, NOT_MERGEABLE, UNSETTLED, directive_of, of_command,
+    of_level)
 from cluster.standing.handover import DISK_FAILED
 from resp_kv.commands.messages import report
 from resp_kv.resp.encoding import elements_of
@@ -125,6 +126,8 @@ cdef class RoutedJob(Task):
         return 0
 
     cdef int answer(self, bytes reply, error) except -1:
+        if error is not None and self.job.is_unsettled and finds_no_leader(self.job, error):
+            return self.read_without_log()
         self.note_answered()
         self.return_ticket()
         end_wait(&self.deadline.waits, self.coordinator.env)
@@ -133,6 +136,15 @@ cdef class RoutedJob(Task):
             return deliver(self.node, self.job, reply, error, self.then)
         finally:
             swap_ending(outer)
+
+    def read_without_log(self):
+        """Show whatever a quorum has, as a read has to where no leader can be elected. A lease will not do
+        for that, since its holder may be cut off from a majority that has a leader."""
+        reached("a read shows an unsettled version, since it finds no leader")
+        self.job.is_unsettled = self.job.must_lock = False
+        self.job.shows_any = True
+        self.return_ticket()
+        return self.start()
 
     cdef int answer_with_report(self, list lines, bytes reply) except -1:
         self.note_answered()
@@ -370,7 +382,7 @@ cdef class RoutedJob(Task):
             self.keys = [*self.keys, *self.receipts.values()]
             if self.coordinator.roster.plan_of(<bytes>locked[0]).count > 1:    # or they are at hand
                 self.reads = [*self.reads, *self.receipts.values()]
-        self.runs_script = job.may_run_script()
+        self.runs_script, self.shows_any = job.may_run_script(), job.shows_any
         self.gathers = type(job) is not Job and job.gathers
         self.claims_keys = type(job) is not Job and job.claims_keys
         self.is_impatient, self.is_noted = job.of_many or spans, job.taker is not NOBODY
@@ -492,6 +504,16 @@ cdef class RoutedJob(Task):
             self.answer_with_report(self.job.report.committed(self.origin, has_sent),
                                     encoded_reply(reply, self.job.resp == 3))
             return
+        if error is UNSETTLED and not self.gathers:
+            self.job.is_unsettled = self.job.must_lock = True
+            self.start()
+            return
+        if self.leader is not None and execution.retry in (RETRY_ELSEWHERE, RETRY_UNLOGGED) and (
+                finds_no_leader(self.job, error) and may_delete_without_log(self.coordinator, self.job)):
+            reached("a DEL goes without the log, since it finds no leader")
+            self.job.has_no_leader = True
+            self.run_here(self.job.stored, None)
+            return
         if as_failure(error).definite and self.job.stored and self.coordinator.standings.handover.passes_on(
                 self.coordinator.roster.plan_of(<bytes>self.job.stored[0]), self.job.level(), error):
             if self.keys:
@@ -585,6 +607,12 @@ cdef class ReplySink(Sink):
     cdef int done(self, Request request) except -1:
         self.then(*outcome_of(request))
         return 0
+
+
+cdef bint finds_no_leader(Job job, error) except -1:
+    """Return whether an error says that no leader can be elected, and a plain command may do without one."""
+    failure = as_failure(error)
+    return failure.definite and failure.code in ("NOQUORUM", "MISCONF") and not job.is_serial()
 
 
 cdef void charge_reads(Waits* waits, uint64_t ms) noexcept:

@@ -18,6 +18,9 @@ class Job:
     taker: tuple[int, int]
     wakeups: Any
     is_transaction: bool
+    must_lock: bool
+    is_unsettled: bool
+    shows_any: bool
     def __init__(self, row: Any, args: list[bytes], db: int, resp: int, home: Any,
                  job_levels: Any) -> None: ...
     def like(self, args: list[bytes]) -> Job: ...

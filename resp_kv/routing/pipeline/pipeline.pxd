@@ -49,7 +49,7 @@ cdef enum Use:
 
 
 cdef class PendingReply(Reply):
-    cdef Pipeline pipeline
+    cdef readonly Pipeline pipeline
     cdef int form
     cdef readonly bint silent
     cdef bint explains                     # its errors are told in any case
@@ -183,3 +183,6 @@ cdef inline int slot_in(bytes stored) except -1:
 cdef inline bytes first_of(keys):
     """Return the first stored key of `PendingReply.keys`."""
     return keys if type(keys) is bytes else keys[0]
+
+
+cdef bint serves_serial_plainly(Pipeline pipeline, int database) noexcept

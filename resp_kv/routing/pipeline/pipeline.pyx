@@ -23,16 +23,16 @@ from cluster.atomic.leased cimport leased_keyspace
 from cluster.bus.results cimport SUCCESS
 from cluster.bus.roster cimport key_of_database
 from cluster.bus.waits cimport FOR_REPLICA, add_wait, ending_waits, inherit, subject_of, take_gap
-from cluster.bus.wire cimport STRICT
+from cluster.bus.wire cimport ONCE, STRICT
 from cluster.placement.keys cimport DATABASE_AT, PREFIX_BYTES, SLOTS, WHOLE, encode_key, unit_of
 from cluster.quorum.plan cimport Plan
-from cluster.requests.reads cimport lend
+from cluster.requests.reads cimport lend, needs_job
 from cluster.requests.request cimport OTHER_TYPE, Request
 from cluster.requests.write cimport AT_DELEGATE, IN_LOG, Write
 from cluster.storage.limits cimport check_pair
 from cluster.storage.shared cimport Shared
 from cluster.storage.store cimport FOUND, PENDING
-from cluster.versions.expiry cimport has_passed, is_mark
+from cluster.versions.expiry cimport has_passed
 from cluster.versions.head cimport is_head
 from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Unwrapped
@@ -56,14 +56,14 @@ from cluster.versions.state import DamagedState
 from resp_kv.commands.reply_limit import ReplyTooLarge
 from resp_kv.node.slowlog import FormerClient
 from resp_kv.resp.held import HeldBytes
-from resp_kv.routing.access cimport READS_KEYS, READS_VERSIONS
+from resp_kv.routing.access cimport READS_KEY, READS_KEYS, READS_VERSIONS
 from resp_kv.routing.held_reads import read_as_job
 from resp_kv.routing.pipeline.faults import error_line
 from resp_kv.routing.written_context import LastStamp
 
 log = logging.getLogger(__name__)
 
-cdef int SERIAL = level_codes.SERIAL
+cdef int QUORUM = level_codes.QUORUM, SERIAL = level_codes.SERIAL
 cdef enum:
     FIRST_BLIND_WINDOW = 16
     FEW_WOKEN = 128                # clients answered at once; the short values of further ones count, too
@@ -89,7 +89,7 @@ cdef class PendingReply(Reply):
             return 0
         if request.result != SUCCESS:
             self.error = request.text
-        elif (self.form == AS_VALUE or self.form == AS_VERSIONS) and is_mark((<Read?>request).expiry):
+        elif (self.form == AS_VALUE or self.form == AS_VERSIONS) and needs_job(<Read?>request):
             return self.wait_for_key(request)
         elif self.form == AS_VALUE:
             self.take_winner(<Read?>request)
@@ -105,15 +105,15 @@ cdef class PendingReply(Reply):
         return self.settle()
 
     def wait_for_key(self, Read request):
-        """A transaction across slots holds the key of a plain read."""
+        """A transaction across slots holds the key of a plain read, or its version is not settled."""
         cdef Pipeline pipeline = self.pipeline
         if pipeline.closed:
             return self.settle()
         name, self.form = b"get" if self.form == AS_VALUE else b"kv.get", AS_BYTES
         levels = Levels(request.level, request.level, request.timeout_ms, pipeline.write_timeout_ms,
                         request.flags)
-        read_as_job(pipeline.batches.router, name, request.key, 3 if pipeline.replies.out.resp3 else 2,
-                    levels, (<object>self).resolve)
+        read_as_job(pipeline.batches.router, name, request, 3 if pipeline.replies.out.resp3 else 2, levels,
+                    (<object>self).resolve)
         return 0
 
     cdef int take_versions(self, Read request) except -1:
@@ -367,7 +367,8 @@ cdef class Pipeline:
     cdef bint open_leased(self, int database, bint readonly, Access access) except -1:
         """Return whether a read may be tried on `leased`, and make that ready for it."""
         cdef int level = 1 if readonly else self.read_level
-        if self.writing or self.alone or self.is_serial(True):
+        if self.writing or self.alone or (self.is_serial(True) and (
+                access != READS_KEY or not serves_serial_plainly(self, database))):
             return False
         self.is_batching = False
         self.leased.open(database, level, self.traffic.steady_ms)
@@ -420,8 +421,12 @@ cdef class Pipeline:
         self.note_write(stored, self.write_level)
         cdef bytes written = PyBytes_FromStringAndSize(value, value_bytes)
         pending.written = written
-        self.coordinator.write(stored, written, deadline_ms,
-                               False, self.write_level, self.write_timeout_ms, self.flags, pending)
+        if self.is_serial(False):
+            self.coordinator.write(stored, written, deadline_ms, False, QUORUM, self.write_timeout_ms,
+                                   STRICT | ONCE, pending)
+        else:
+            self.coordinator.write(stored, written, deadline_ms, False, self.write_level,
+                                   self.write_timeout_ms, self.flags, pending)
         return BEGUN
 
     cdef int note_write(self, bytes stored, int level) except -1:
@@ -720,6 +725,12 @@ cdef class Pipeline:
         else:
             self.shared.misses += 1
         return 0
+
+
+cdef bint serves_serial_plainly(Pipeline pipeline, int database) noexcept:
+    """Return whether GET and SET at SERIAL need the commit log only where they meet another write."""
+    cdef Coordinator coordinator = pipeline.coordinator
+    return database < WHOLE and coordinator.settled.is_required and coordinator.leases.holder.wanted
 
 
 cdef inline ReplyBuffer begin_encoding(Pipeline pipeline):

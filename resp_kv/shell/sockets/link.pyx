@@ -16,8 +16,8 @@ from cluster.bus.results cimport PAIRED
 from cluster.bus.waits cimport FOR_LOG_WRITE, THIS_NODE, add_wait, subject_of
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPEND, APPENDED, APPLY, BUNDLE, COMPARE, COMPARED, COMPLETED, CONSULT, CONSULTED, EXECUTE,
-    FRAME_BYTES_MAX, GOSSIP, LEASE, OUTCOME, READ, RELAYED, REPLY, STANDING, VERSION, VOTED, WRITE, Header,
-    make_frame, take_frame, zero,
+    FRAME_BYTES_MAX, GOSSIP, LEASE, OUTCOME, READ, RELAYED, REPLY, SETTLED, SETTLED_YET, STANDING, VERSION,
+    VOTED, WRITE, Header, make_frame, take_frame, zero,
 )
 from cluster.storage.store cimport PREFETCH_MAX
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -126,8 +126,7 @@ cdef class Link:
         elif coordinator is not None and self.member >= 0:
             if frame.kind == EXECUTE:
                 self.last_command = max(self.last_command, frame.header.request)
-            if not (frame.kind == READ or frame.kind == VERSION or frame.kind == CONSULT
-                    or frame.kind == CONSULTED):
+            if frame.kind not in (READ, VERSION, CONSULT, CONSULTED, SETTLED_YET, SETTLED):
                 self.wrote = True
             coordinator.receive(self.member, self, frame)
         elif coordinator is not None and frame.kind == EXECUTE and not self.peers.has_left(self):
@@ -337,7 +336,7 @@ cdef int receive_without_log(Link link, const Frame* frame, Coordinator coordina
     acknowledged from memory, so these are lost, as on the way."""
     if frame.kind == COMPARE:
         coordinator.repairer.answers.decline(link, frame.header.request, frame.body[:frame.body_bytes])
-    elif frame.kind in (READ, CONSULT, EXECUTE, LEASE, STANDING):
+    elif frame.kind in (READ, CONSULT, EXECUTE, LEASE, STANDING, SETTLED_YET, SETTLED):
         if frame.kind == EXECUTE:
             link.last_command = max(link.last_command, frame.header.request)
         coordinator.receive(link.member, link, frame)

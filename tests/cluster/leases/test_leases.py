@@ -181,6 +181,20 @@ def test_what_the_holder_does_not_store_it_does_not_leave_out(nodes):
     assert nodes.read(0, b"a").request.value == b"w"
 
 
+def test_a_read_beside_a_write_that_the_holder_has_refused_proves_nothing(nodes):
+    with_holder(nodes, b"a")
+    nodes[0].fill_disk()
+    for number in range(300):
+        nodes.write(1, b"fill%d" % number, bytes(9000))
+    written = nodes.write(0, b"a", b"w", run=False)
+    slow = list(nodes.queue)
+    nodes.queue.clear()
+    assert nodes.read(0, b"a").request.value == b"v"
+    nodes.queue += slow
+    nodes.run()
+    assert written.succeeded and nodes.read(0, b"a").request.value == b"w"
+
+
 def test_a_late_answer_to_a_sweep_does_not_count_for_the_round_that_ends_leases(tmp_path):
     """Node 1 sweeps. Nodes 3 and 4 renew the lease of node 0 until that round reaches them."""
     def read_for(duration_ms):

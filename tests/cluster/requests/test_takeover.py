@@ -25,7 +25,7 @@ def replaced_before_its_answer(nodes, asked, value, tombstone):
     with_holder(nodes, b"a").hold(0, asked)
     written = begin(nodes, asked, b"first")
     nodes.run()
-    assert nodes.read(0, b"a").request.value == b"first"
+    assert nodes.read(0, b"a", level=1).request.value == b"first"
     nodes[0].clock.now_ms += 1
     assert nodes.write(0, b"a", value, tombstone=tombstone).succeeded
     return written
@@ -75,13 +75,13 @@ def test_a_hedged_write_still_replaces_one_from_a_clock_that_is_ahead(nodes, lev
 
 
 @pytest.mark.parametrize("asked", [0, 3])
-def test_what_the_lease_holder_has_shown_is_not_stamped_again(nodes, asked):
+def test_what_the_lease_holder_has_taken_is_not_stamped_again(nodes, asked):
     with_holder(nodes, b"a")
     written = begin(nodes, asked, b"first")
     deliver(nodes, asked, 0)
     slow = list(nodes.queue)
     nodes.queue.clear()
-    assert nodes.read(0, b"a").request.value == b"first"
+    assert nodes.read(0, b"a", level=1).request.value == b"first"
     nodes[1].clock.now_ms += 1
     nodes.cut.add((1, 0))
     later = nodes.write(1, b"a", b"later")

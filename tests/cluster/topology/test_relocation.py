@@ -5,10 +5,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.commits.seen_window import EXTRA_MS, SeenWindow
+from cluster.commits.seen_window import SeenWindow
 from cluster.placement.assignment import at_rest
 from cluster.placement.document import found
 from cluster.placement.member import GONE, Standing
+from cluster.settling.settled import EXTRA_MS
 from cluster.topology.changes import removed
 from cluster.topology.redundancy import redundancy_of
 from cluster.topology.relocation import misplacement, relocated

@@ -53,7 +53,7 @@ class Scripted(Coordinator):
         hlc, actor, deadline_ms, tombstone, value = to_record(state) if found else (0, 0, 0, 0, b"")
         sink.finished(SimpleNamespace(
             succeeded=text is None, text=text, found=found, hlc=hlc, actor=actor,
-            expiry_word=deadline_ms, annotation=0, tombstone=tombstone, value=value,
+            expiry_word=deadline_ms, annotation=0, tombstone=tombstone, value=value, is_unsettled=False,
             tally=SimpleNamespace(acks=acks), plan=SimpleNamespace(partition=0, mine=0, replicas=(member,))))
 
 

@@ -88,9 +88,9 @@ def test_match():
         ("appendonly", "no",
          "resp-kv always keeps its log; `appendfsync no` is the least durable choice"),
         ("read-consistency", "ANY", "argument must be one of ONE, TWO, THREE, QUORUM, ALL, "
-         "LOCAL_ONE, LOCAL_QUORUM, EACH_QUORUM, or 1 to 16"),
+         "LOCAL_ONE, LOCAL_QUORUM, EACH_QUORUM, SERIAL, or 1 to 16"),
         ("write-consistency", "0", "argument must be one of ONE, TWO, THREE, QUORUM, ALL, "
-         "LOCAL_ONE, LOCAL_QUORUM, EACH_QUORUM, ANY, or 1 to 16"),
+         "LOCAL_ONE, LOCAL_QUORUM, EACH_QUORUM, SERIAL, ANY, or 1 to 16"),
         ("write-consistency", "4",
          "write-consistency 4 can never be met with replication-factor 3"),
         ("cluster-redirect", "perhaps", "argument(s) must be one of the following: auto, yes, no"),

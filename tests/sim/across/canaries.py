@@ -135,10 +135,10 @@ class FinishAtOwnTime(Honest):
         return step, requests
 
 
-def read_at_one(read_as_job, router, name, key, resp, levels, then):
+def read_at_one(read_as_job, router, name, request, resp, levels, then):
     """A read below a majority passes marks."""
     lowest = Levels(1, 1, levels.read_timeout_ms, levels.write_timeout_ms, 0)
-    read_as_job(router, name, key, resp, lowest, then)
+    read_as_job(router, name, request, resp, lowest, then)
 
 
 def release_alone(resolve, resolver, part):

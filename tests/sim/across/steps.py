@@ -1,7 +1,7 @@
 """The Steps of a Request: its parts that happen at one instant each, as whole/checker.py puts them in order.
 
 A transaction is one Step, whatever its slots. Outside of one, MGET and WATCH take each key at an instant of
-its own, and DEL counts its key at one instant and removes it at another.
+its own.
 """
 
 from dataclasses import dataclass, replace
@@ -55,8 +55,7 @@ class Step(Operation):
     def run_alone(self, database, words):
         if self.is_watch:
             database.watches[self.number, words[1]] = Watch(words[1:2])
-        reply = "OK" if words[0] == "WATCH" else database.run(words)
-        return self.reply if words[0] == "DEL" else reply
+        return "OK" if words[0] == "WATCH" else database.run(words)
 
     def run_together(self, database):
         watches = [database.watches.pop(name, None) for name in self.watched]
@@ -88,23 +87,15 @@ class Step(Operation):
                        is_partly_watched=watched != self.watched)
 
 
-class EarlyRead(Step):
-    """A plain read that also begins to watch its key."""
-
-    is_watch = True
-
-
 def steps_of(request):
     def step(commands, reply, **fields):
         return Step(request.number, request.form, commands, connection=request.connection, node=request.node,
                     start_us=request.start_us, end_us=request.end_us, result=request.result, reply=reply,
                     **fields)
 
-    commands, reply, keys = request.commands, request.reply, request.commands[0][1:]
+    commands, reply = request.commands, request.reply
     if request.name == "MGET":
         return [step([words], value) for words, value in by_key(commands, [reply])]
-    if request.name == "DEL" and request.result == OK:
-        return [step([("EXISTS", *keys)], reply), step(commands, reply)]
     if request.name:
         return [step(commands, reply)]
     watch = request.watch

@@ -8,6 +8,7 @@ from tests.sim.across.canaries import CANARIES
 from tests.sim.across.checker import check_history
 from tests.sim.across.client import Call, Client
 from tests.sim.across.crowd import Crowd
+from tests.sim.across.legacy import check_legacy_history
 from tests.sim.across.remains import remains_in
 from tests.sim.across.rounds import Rounds
 from tests.sim.across.workload import Workload
@@ -114,7 +115,8 @@ class AcrossWorld(CallWorld):
 
     def judge(self):
         """A transaction that was never proposed must have no effect. That spares the search many guesses."""
-        check_history([one for one in self.operations if one.reads and (
+        check = check_history if self.options.orders_plain_commands else check_legacy_history
+        check([one for one in self.operations if one.reads and (
             one.result == OK or not one.is_across or one.connection in self.leaders.proposed)])
         self.leaders.check_outcomes()
         if self.options.demands_end:

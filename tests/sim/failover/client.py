@@ -1,10 +1,10 @@
-"""Clients that use a bank's register beside its accounts: plain SETs, logged appends and logged reads."""
+"""Clients that use a bank's register beside its accounts: plain SETs, logged appends and reads."""
 
 from tests.sim.failover.checker import RegisterOperation
 from tests.sim.failover.scenario import LEADER
 from tests.sim.transactions.bank import Step, as_transaction, journal_in, text_of
 from tests.sim.transactions.client import Client
-from tests.sim.transactions.workload import Workload
+from tests.sim.transactions.workload import WHOLE, Workload
 
 APPEND = "redis.call('APPEND', KEYS[1], ARGV[1]) return redis.call('GET', KEYS[1])"
 REGISTER_SHARE = 0.7
@@ -22,9 +22,9 @@ class RegisterWorkload(Workload):
                 self.random.random() < call.world.options.set_share)):
             self.set_register(call)
         elif call.world.options.set_share:
-            self.random.choice((self.append_to_register, read_register))(call)
+            self.random.choice((self.append_to_register, self.read_register))(call)
         elif self.random.random() < REGISTER_SHARE:
-            self.random.choice((self.set_register, self.append_to_register, read_register))(call)
+            self.random.choice((self.set_register, self.append_to_register, self.read_register))(call)
         else:
             super().add_any(call)
 
@@ -52,14 +52,20 @@ class RegisterWorkload(Workload):
         else:
             call.add(operation, *as_transaction([Step(("APPEND", key, entry)), Step(("GET", key), note)]))
 
+    def read_register(self, call):
+        """The scenario `whole` has the plain reads of a whole database."""
+        may_be_plain = call.bank.has_one_order and call.bank.database != WHOLE
+        read_register(call, is_plain=may_be_plain and self.random.random() < 0.7)
+
 
 def is_kept_from_log(call):
     return call.world.options.layout == "sets" and call.machine.number != LEADER
 
 
-def read_register(call):
+def read_register(call, is_plain=False):
     operation, key = new_operation(call, "read"), call.bank.key("register")
-    call.add(operation, *as_transaction([Step(("GET", key), value_note(call, operation))]))
+    steps = [Step(("GET", key), value_note(call, operation))]
+    call.add(operation, *(steps if is_plain else as_transaction(steps)))
     return operation
 
 

@@ -1,6 +1,6 @@
 """`python -m tests.sim --scenario register --seeds 1000`: one busy key of a spread database.
 
-Clients at all nodes send nothing but plain SETs, logged appends and logged reads of one register (client.py),
+Clients at all nodes send nothing but plain SETs, logged appends and reads of one register (client.py),
 so that several of them are always under way. A run is short. Seeds take the layouts in turn:
 
     clean      the key's coordinator is killed, frozen or cut off. No command through another node may fail

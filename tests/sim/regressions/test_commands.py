@@ -6,6 +6,7 @@ from functools import partial
 
 import pytest
 
+from cluster.placement.cluster_version import OLDEST
 from cluster.bus.wire import STRICT
 from cluster.commits.election import Election
 from cluster.commits.full_disks import FullDisks
@@ -166,7 +167,7 @@ def test_a_pipeline_that_goes_again_one_by_one_does_not_time_out_once_for_each_c
 
 
 def test_a_read_waits_for_a_writer_without_a_copy_whose_write_its_own_replica_turns_down(search):
-    search.reach(lambda seed: replace(options_of_seed("hedged", seed), markers=True),
+    search.reach(lambda seed: replace(options_of_seed("hedged", seed), markers=True, first_version=OLDEST),
                  marks("a read has found a write that its own replica turns down"), 866001759)
 
 

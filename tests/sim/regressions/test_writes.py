@@ -107,10 +107,6 @@ def test_a_later_set_replaces_none_while_a_staged_command_has_missed_both(search
     search.reach(upgraded_register, marks("a staged command has missed two writes"), 84001575)
 
 
-def test_a_leader_leaves_a_receipt_for_its_own_clients_set_that_has_gone_on_in_the_log(search):
-    search.reach(upgraded_register, marks("a command sees an own write that was handed over"), 84001575)
-
-
 def test_a_leader_that_has_completed_no_entry_waits_for_no_other_candidate(search):
     """It ranks behind the write's coordinator, which has no reason to campaign."""
     def leads_from_behind(fence, plan, election):

@@ -38,7 +38,7 @@ class Operation:
     postings: dict = field(default_factory=dict)       # account -> the amount that it adds
     reads: dict = field(default_factory=dict)          # account -> its journal as a tuple, or only its length
     balances: dict = field(default_factory=dict)       # account -> its balance, read with its journal
-    is_leaderless: bool = False            # a plain read, which must only see all that was acknowledged
+    is_leaderless: bool = False            # a plain read that is promised only what was acknowledged
     token: int | None = None               # of a lock: its own number to acquire, another one to release
     holder: int | None = None              # the token that it found in the lock
     is_cut_off: bool = False               # its outcome is unknown, but no later command may precede it

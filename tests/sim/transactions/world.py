@@ -35,7 +35,8 @@ class BankWorld(CallWorld):
         has_local_log = options.dcs and any(
             (bank.database, bank.level) == (1, "LOCAL_QUORUM") for bank in self.banks)
         for bank in self.banks:
-            bank.has_one_order |= bank.database == 1 and not has_local_log
+            bank.has_one_order |= not has_local_log if bank.database == 1 else (
+                bank.level == "QUORUM" and options.orders_plain_commands)
         self.keys = [self.key_named(bank.database, bank.key(name), "bag" if name in ("h", "l") else "plain")
                      for bank in self.banks for name in bank.names]
 

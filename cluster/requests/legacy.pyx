@@ -1,4 +1,5 @@
-"""A read of a majority shows a plain write that only a minority has once that write has ended.
+"""Serves cluster version 4, where no node reports what is settled. A read of a majority then shows a plain
+write that only a minority has once that write has ended.
 
 A key has a coordinator in each data centre, and several in one centre while a link is cut. So the other
 replicas may turn such a write down. It then gets a new stamp (overtaking.pyx), and a client that was shown it
@@ -8,16 +9,19 @@ repairs no replica, because the next read would take those copies for a majority
 
 If that node is lost or takes too long, the read shows the write all the same, well within the default
 time-out.
+
+Remove with it: its uses in coordinator.pyx and remote.pyx, and the timer UNFINISHED_WRITE.
 """
 
 from cluster.bus.results cimport OPEN
 from cluster.bus.roster cimport Roster, has_local_log
-from cluster.bus.wire cimport EXECUTE, SOLE, Frame, Header, make_frame, zero
+from cluster.bus.wire cimport EXECUTE, Frame, Header, make_frame, zero
 from cluster.errors import StoreError
 from cluster.quorum.need cimport bits
 from cluster.quorum.plan cimport Plan
-from cluster.requests.reads cimport Read, Reads
-from cluster.requests.request cimport Course, Request
+from cluster.requests.reads cimport Read, Reads, is_step_of_write
+from cluster.requests.request cimport Course, Request, Sink
+from cluster.requests.settling_reads cimport SettlingReads
 from cluster.requests.write cimport OWN_STAMP, Write
 from cluster.storage.store cimport FOUND
 from cluster.versions.hlc cimport LOGICAL_BITS
@@ -32,15 +36,13 @@ cdef enum:
     WRITE_TIMEOUTS = 4         # within which a write ends (bus/deadline.pyx)
 
 
-cdef class WritersOwnSink(Sink):
-    """Takes a read that is a step of a write, and so cannot wait for that write to end."""
-
-
 # -- at the node that reads -------------------------------------------------------------------
 
-cdef class WaitingReads(Reads):
-    def reconcile(self, Read request):
-        return 0 if waits_for_writer(self, request) else Reads.reconcile(self, request)
+cdef class WaitingReads(SettlingReads):
+    cdef int end_read(self, Read request) except -1:
+        if request.stale and not self.settled.is_required and waits_for_writer(self, request):
+            return 0
+        return SettlingReads.end_read(self, request)
 
 
 cdef bint waits_for_writer(Reads reads, Read request) except -1:
@@ -75,7 +77,7 @@ cdef bint is_for_client(Read request) except -1:
     cdef Plan plan = request.plan
     if has_local_log(plan, request.level):
         return False
-    if request.flags & SOLE or isinstance(request.sink, WritersOwnSink):
+    if is_step_of_write(request):
         return False
     return 2 * bits(request.tally.acks) > plan.readable
 
@@ -145,7 +147,7 @@ cdef class WriterWait(Course):
         cdef Request request = self.reads.requests.find(self.number)
         if request is not None and request.course is self:
             request.course, request.target = self.reads, -1
-            Reads.reconcile(self.reads, request)
+            Reads.end_read(self.reads, request)
 
     cdef int receive(self, Request request, int position, const Frame* frame) except -1:
         self.end()

@@ -1,0 +1,2 @@
+EXTRA_MS: int
+SEEN_MS: int

@@ -6,11 +6,11 @@ from functools import partial
 
 import pytest
 
-from cluster.placement.cluster_version import OLDEST
 from cluster.bus.wire import STRICT
 from cluster.commits.election import Election
 from cluster.commits.full_disks import FullDisks
 from cluster.errors import DamagedStore
+from cluster.placement.cluster_version import OLDEST
 from cluster.quorum import outcome
 from cluster.quorum.levels import QUORUM
 from cluster.repair.format import FETCH

@@ -38,6 +38,7 @@ from cluster.commits.entries cimport BodyWriter, new_writer
 from cluster.commits.patched_entries cimport (
     LongValue, find_patch, is_changed_value, is_long, long_values, patched_body)
 from cluster.leases.grants cimport held_ms, length_in
+from cluster.placement.keys cimport DATABASE_AT, WHOLE, owner_of
 from cluster.quorum.need cimport bits
 from cluster.quorum.tally cimport Tally
 from cluster.requests.coordinator cimport Coordinator
@@ -48,6 +49,7 @@ from cluster.storage.flush_records cimport flushed_database, is_flush_key
 from cluster.storage.store cimport Store
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport state_of
+from libc.stdint cimport uint8_t
 
 from cluster.bus.wire import BadFrame
 from cluster.commits.votes import Role
@@ -275,7 +277,7 @@ cdef class Leader:
             self.check_drained()
             self.log.trim(self.term, self.complete)
             if not self.log.is_local:
-                self.settled.note_complete(entry.plan, entry.proposed_hlc)
+                self.settled.note_complete(entry.plan, entry.proposed_hlc, has_spread_key(entry.changes))
             if self.queue and (<Entry>self.queue[0]).lacking:
                 self.resend_oldest()
             if not self.queue and not self.has_notice:
@@ -867,3 +869,14 @@ cdef bytes frame_for(Entry first, bytes body, bint at_once):
     if first.leader.roster.farthest_ms and not first.leader.log.is_local:
         header.timeout_ms = first.leader.writes.leases.holder.held[first.plan.partition].length_ms
     return make_frame(APPEND, &header, first.request.key, 2, body, len(body))
+
+
+cdef bint has_spread_key(list changes) except -1:
+    """An entry without changes begins a term, and so completes those of earlier terms."""
+    cdef Version change
+    if not changes:
+        return True
+    for change in changes:
+        if owner_of(<uint8_t>change.key[DATABASE_AT]) < WHOLE:
+            return True
+    return False

@@ -14,9 +14,11 @@ from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
 from cluster.bus.transfer cimport transfer_ms
 from cluster.bus.waits cimport end_wait, swap_ending
 from cluster.bus.wire cimport CONSULTED, HINTED, OUTCOME, REPLY, STALE
+from cluster.placement.keys cimport WHOLE
 from cluster.quorum.plan cimport EVERYONE
 from cluster.quorum.tally cimport Tally
 from cluster.requests.charging cimport charge_answer, charge_member, charge_silence
+from cluster.requests.request cimport database_in
 from cluster.requests.write cimport LOGGED_STAMP, PERHAPS_STORED, TURNED_DOWN, UNSENT, Exposure, Write
 from cluster.settling.own_stamps cimport DOUBTFUL, SUCCEEDED
 from cluster.storage.store cimport prefetch_line
@@ -191,7 +193,8 @@ cdef class Requests:
         """Note in this node's account how the stamp of a request has ended, if it is open there."""
         if request.place:
             self.stamps.close(request.place, ending)
-            self.stamps.note_news(request.plan, request.hlc)
+            if database_in(request) < WHOLE:
+                self.stamps.note_news(request.plan, request.hlc)
             request.place = 0
         return 0
 

@@ -34,7 +34,7 @@ cdef class Settled:
     cdef bint has_write(self, int partition, const char* key, uint32_t size, uint64_t hlc, uint64_t actor,
                         bint needs_majority) except -1
     cdef int confirm(self, const char* key, uint32_t size, uint64_t hlc, uint64_t actor) except -1
-    cdef int note_complete(self, Plan plan, uint64_t hlc) except -1
+    cdef int note_complete(self, Plan plan, uint64_t hlc, bint is_news) except -1
     cdef Account account_of(self, uint64_t actor)
     cdef Account reporting_account(self, uint64_t actor)
 

@@ -109,10 +109,11 @@ cdef class Settled:
         self.confirmed[digest % CONFIRMED] = digest
         return 0
 
-    cdef int note_complete(self, Plan plan, uint64_t hlc) except -1:
-        """This node has completed an entry of the log over all replicas, which it proposed at that time."""
+    cdef int note_complete(self, Plan plan, uint64_t hlc, bint is_news) except -1:
+        """This node has completed an entry of the log over all replicas, which it proposed at that time. The
+        others need not hear of one that concerns only whole databases."""
         self.complete_hlc[plan.partition] = max(self.complete_hlc[plan.partition], hlc)
-        if self.is_required:
+        if self.is_required and is_news:
             self.completed.add(plan.partition)
             self.own.note_news(plan, 0)
         return 0

@@ -15,12 +15,14 @@ and background repair (repair/replicas.py), and keep its network, its timers and
 import errno
 import random
 from collections import deque
+from dataclasses import replace
 from math import ceil
 
 from cluster.atomic.task import Levels
 from cluster.environment import Environment
 from cluster.errors import NeedsDisk
 from cluster.node import ClusterNode, Options
+from cluster.placement.cluster_version import NEWEST
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import QUORUM
 from cluster.requests.request import Sink
@@ -144,7 +146,7 @@ class Nodes:
     """`replicas`: who has everything; or a list of those of each partition. Only in `generation` 1 do
     the nodes know that none has missed a write (cluster/leases/gaps.pyx)."""
 
-    node_class = Node
+    node_class, cluster_version = Node, NEWEST
 
     def __init__(self, folder, count, replicas=None, dcs=None, generation=2, options=NO_HINTS,
                  servers=None):
@@ -153,7 +155,8 @@ class Nodes:
         places = list(range(count) if replicas is None else replicas)
         members = [member_of(number, dcs[number], server=f"server{server}")
                    for number, server in enumerate(servers or range(count))]
-        self.document = document_of(members, places if isinstance(places[0], list) else [places])
+        self.document = replace(document_of(members, places if isinstance(places[0], list) else [places]),
+                                cluster_version=self.cluster_version)
         self.generation, self.options = generation, options
         self.delivered, self.asked_for_document, self.timers = [], [], []
         self.nodes = [self.node_class(self, number, folder / str(number), self.document)

@@ -109,7 +109,7 @@ def test_nobody_waits_for_the_other_side(cluster):
     for node in cluster[0], cluster[3]:
         client = node.client()
         for words in ("SET", "k", "v"), ("GET", "k"), ("INCR", "count"), ("DEL", "k"):
-            assert times_ms(client, *words)[0] < ROUND_TRIP_MS
+            assert times_ms(client, *words)[0] < ROUND_TRIP_MS, (node.port, words)
         client.execute_command("KV.CONSISTENCY", "READ", "EACH_QUORUM", "WRITE", "EACH_QUORUM")
         for words in ("SET", "k", "v"), ("GET", "k"):
             assert times_ms(client, *words, count=10)[0] >= ROUND_TRIP_MS

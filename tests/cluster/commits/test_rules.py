@@ -180,6 +180,7 @@ def entries_and_promises_outlast_a_restart(nodes):
 
 def a_quorum_read_finds_what_was_acknowledged(nodes):
     """TEN is chosen, but only the leader has applied it."""
+    nodes.wait_ms(300)                     # until the balances are known to be settled
     nodes.lose_frames(lambda frame: frame.kind in APPLY)
     pending = nodes.begin(0, TEN)
     nodes.split([1, 2, 3, 4])

@@ -35,7 +35,7 @@ DESTRUCTIVE = {
          "destructive/test_redis.py::test_an_import_from_a_replica_into_its_primary_is_refused",
          "destructive/test_redis.py::test_an_import_between_two_nodes_of_a_redis_cluster_is_refused")),
     "export": Row(
-        "an earlier export", "--from --match", (s.Export,),
+        "an earlier export", "--from --match --scan", (s.Export,),
         (m.export_over_the_dump_of_a_redis, m.export_over_a_text_about_redis,
          m.export_over_the_lock_of_a_running_node)),
     "backup": Row(

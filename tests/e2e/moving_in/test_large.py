@@ -105,7 +105,7 @@ def test_in_and_out_again(source, target, small_portions, tmp_path, capsys):
         assert observed(target.port) == source.expected and counters(client) == counters(source)
         facts = imported(url(source), url(target), capsys)
         assert (facts["unchanged"], facts["only_in_target"]) == (6, 0)
-        export(url(target), str(tmp_path / "export.rdb"))
+        export(url(target), str(tmp_path / "export.rdb"), scans=True)
 
 
 @pytest.mark.parametrize("server", [
@@ -360,7 +360,7 @@ def exported_while(node, tmp_path, monkeypatch, capsys, change):
         return page(pager, command_for)
 
     monkeypatch.setattr(pages.Pager, "page", changed_before)
-    export(url(node), str(tmp_path / "dump.rdb"))
+    export(url(node), str(tmp_path / "dump.rdb"), scans=True)
     node.client().flushall()
     imported(tmp_path / "dump.rdb", url(node), capsys)
 
@@ -390,7 +390,7 @@ def test_items_that_are_much_longer_than_those_before(node, configure, tmp_path,
     items = [b"short"] * 3000 + [bytes([number]) * 100_000 for number in range(30)]
     node.client().rpush("list", *items)
     configure("max-reply-bytes", "1mb")
-    export(url(node), str(tmp_path / "dump.rdb"))
+    export(url(node), str(tmp_path / "dump.rdb"), scans=True)
     node.client().flushall()
     imported(tmp_path / "dump.rdb", url(node), capsys)
     assert [node.client().lindex("list", index) for index in range(2999, 3031)] == [*items[2999:], None]

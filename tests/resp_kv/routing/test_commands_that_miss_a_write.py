@@ -1,7 +1,8 @@
 """Commands that look at a key and then write it, beside a plain write that they have missed.
 
 Their replies and the final keys must be those of a serial order, which is found by running each on other
-keys. The count that a plain DEL replies with is left out, since it comes from a read before the write.
+keys. A DEL goes around a leader only at cluster version 4. Its count is left out, since it comes from a read
+before the write.
 """
 
 from contextlib import closing
@@ -10,6 +11,7 @@ from itertools import count
 import pytest
 
 from cluster.atomic import large
+from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.placement.keys import DATABASE_AT, RECEIPTS
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes
 from tests.resp_kv.routing.test_plain_writes_beside_the_log import (
@@ -91,7 +93,13 @@ FEW_CASES = [(["SADD O a"], ["COPY O K"]), ([], ["SADD K a"]),
 
 
 @pytest.fixture
-def nodes(tmp_path, monkeypatch):
+def write():
+    return "SET K 50"
+
+
+@pytest.fixture
+def nodes(tmp_path, monkeypatch, write):
+    monkeypatch.setattr(FaultyNodes, "cluster_version", OLDEST if write == "DEL K" else NEWEST)
     monkeypatch.setattr(large, "COPIED_ITEMS_MAX", 75)     # LONG is copied in steps, and renamed in place
     with closing(FaultyNodes(tmp_path, 4, range(3))) as made:
         yield made

@@ -10,6 +10,7 @@ from tests.sim.costs.cluster import simulated
 
 pytestmark = pytest.mark.slow
 KEYS = 200
+OF_LEASES = "lrg"                  # they go by the clock, and a period more or less would outweigh all reads
 
 
 def frames_a_command(dcs, version, name, level="QUORUM"):
@@ -25,7 +26,7 @@ def frames_a_command(dcs, version, name, level="QUORUM"):
         cluster.load(clients, commands, 600, pause_ms=10)
         with cluster.counting() as traffic:
             replies = cluster.load(clients, commands, 600, pause_ms=10)
-        return traffic.frame_count() / len(replies)
+        return (traffic.frame_count() - traffic.frame_count(kinds=OF_LEASES)) / len(replies)
 
 
 @pytest.mark.parametrize("dcs", ["aaa", pytest.param("aaaaa", marks=pytest.mark.long)])

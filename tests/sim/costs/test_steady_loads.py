@@ -10,6 +10,7 @@ from tests.sim.costs.cluster import simulated
 
 KEYS = [f"key:{n}" for n in range(2000)]
 READ_FRAMES, WRITE_FRAMES = "RpX", b"WFa"
+REPORTED_MS = 250                  # after a write, by which the other replicas know that it is settled
 
 
 def mix(write_share, read=("GET",), write=("SET", "value"), keys=KEYS):
@@ -42,9 +43,18 @@ def noting_wakeups(cluster):
 @pytest.mark.parametrize(("nodes", "write_share", "read"), [
     ([0], 0, "GET"), ([0], 0, "HGETALL"), ([0], 0.5, "GET"), ([0, 1, 2], 0, "GET"), ([0, 1, 2], 0.05, "GET")])
 def test_steady_reads_at_a_replica_forward_nothing(nodes, write_share, read):
-    """Each partition is read less than once a second."""
+    """Each partition is read less than once a second. No key is read while its write may be unreported."""
+    def commands_of(client):
+        while True:
+            [(name, key, *words)] = mixed(client)
+            if name != read:
+                written_ms[key] = cluster.loop.now_ms
+            if name != read or cluster.loop.now_ms > written_ms.get(key, 0) + REPORTED_MS:
+                return [(name, key, *words)]
+
+    mixed, written_ms = mix(write_share, (read,)), {}
     with simulated("aaa", partitions=256) as cluster:
-        clients, commands_of = [cluster.connect(node) for node in nodes], mix(write_share, (read,))
+        clients = [cluster.connect(node) for node in nodes]
         cluster.load(clients, commands_of, 1500, pause_ms=5)
         with cluster.counting() as traffic:
             replies = cluster.load(clients, commands_of, 3000, pause_ms=5)

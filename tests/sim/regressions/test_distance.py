@@ -6,6 +6,7 @@ import pytest
 
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import QUORUM
+from cluster.versions.version import Version
 from resp_kv.routing.execute.plain_writes import Flag, PlainWrite, PlainWriteJob
 from tests.sim.costs.cluster import simulated
 from tests.sim.costs.test_timers import errors_in, fail
@@ -95,14 +96,15 @@ def test_sets_of_a_busy_key_outlast_their_coordinator(fault):
 
 @pytest.mark.parametrize("dcs, is_seen, is_decided, value", [
     ("abc", True, True, b"setappended"), ("abc", False, True, b"again"),
-    ("aaa", True, False, b"setappended")])
+    ("aaa", True, True, b"setappended"), ("aaa", False, False, b"set")])
 def test_an_old_write_in_doubt_takes_effect_once(dcs, is_seen, is_decided, value):
     with simulated(dcs, 70) as cluster:
         leader, other, _ = cluster.replicas_of("k")
         node, client, errors = cluster.machines[leader].node, cluster.connect(other), []
-        client.call("SET", "k", "set")
+        stored = Version(stored_key(0, b"k"), node.clock.stamp(), 0xABCD << 32 | 2, value=b"set")
+        for machine in cluster.machines:   # no writer says that it has succeeded
+            machine.node.deliver(machine.node.replica.apply_all, [stored])
         cluster.wait_ms(7000)
-        stored = node.store.fetch_version(stored_key(0, b"k"))
         if is_seen:
             client.call("APPEND", "k", "appended")
         write = PlainWrite(Flag.IN_DOUBT, stored.hlc, stored.actor, 2 ** 64 - 1, 0)

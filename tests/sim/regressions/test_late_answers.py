@@ -55,6 +55,6 @@ def test_the_wait_for_an_unfinished_write_does_not_outlast_the_deadline():
         write = stuck_write(world, 2)
         node.deliver(node.coordinator.read, write.key.stored, QUORUM, 5000, asked)
         world.wait_ms(500)
-        assert asked.done and "a write of the key at" in asked.text
+        assert asked.done and "a write of the key" in asked.text
 
     run(script, write_ms=2000)

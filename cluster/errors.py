@@ -10,6 +10,7 @@
            +- StoreFault        the node is the cause, and not the command
                 +- WriteRefused      disk full, failed fsync, ...: nothing was stored, reads go on
                 |    +- DiskFull     the same, but a write that only removes data may still be taken
+                |         +- CacheFull    the same for a database that evicts, at its bound
                 +- DamagedStore      a stored block is damaged: file and offset are named
       +- Stalled         no room in memory until a flush is done: run the request again then
       +- BrokenInvariant a bug: the node has halted (Environment.halt)
@@ -72,6 +73,10 @@ class WriteRefused(StoreFault):
 
 
 class DiskFull(WriteRefused):
+    pass
+
+
+class CacheFull(DiskFull):
     pass
 
 

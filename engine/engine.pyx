@@ -305,7 +305,7 @@ cdef class Engine:
         return 1000 * pressure * pressure
 
     def resize(self, options):
-        """Go on with other Options, which differ in what concerns memory: the two budgets, the sizes of the
+        """Go on with other Options, which differ in sizes: of the two budgets, the log, new tables, the
         levels and reading ahead. Like a commit, it ends what lookups have lent. The block cache shrinks at
         once; a memtable that is too large now stalls writes until it is flushed."""
         self.check_open()
@@ -314,6 +314,7 @@ cdef class Engine:
         is_cache_resized = options.block_cache_bytes != self.options.block_cache_bytes
         self.options = self.workplace.options = options
         self.memtable_bytes = options.memtable_bytes
+        self.log_bytes_max = options.log_bytes_max
         if is_cache_resized:
             self.cache.budget_bytes = options.block_cache_bytes
             self.records = RecordCache(self.cache)

@@ -19,5 +19,6 @@ NEWEST = 5                     # with which new clusters begin
 
 # What waits for version 5 (release 0.6.0).
 EVENTS_OF_MOVE = 5
+EVICTION = 5
 PINS = 5
 SETTLED_READS = 5              # with the reports of settled writes, logged DELs and announced flushes

@@ -84,11 +84,13 @@ class Tally:
 
 
 class Hints:
-    """Of one node. `window_ms` and `bytes_max` (for each target) are the limits."""
+    """Of one node. `window_ms` and `bytes_max` (for each target) are the limits. Hints of only the
+    physical `cache_databases` are kept up to `cache_bytes_max`."""
 
     def __init__(self, coordinator, *, window_ms, bytes_max):
         self.coordinator, self.env = coordinator, coordinator.env
         self.window_ms, self.bytes_max = window_ms, bytes_max
+        self.cache_databases, self.cache_bytes_max = set(), 0
         self.tallies, self.replays = [], {}
         self.gone = ()                     # members that are none any more
         self.counting = None               # the next one to be counted, None: all are
@@ -112,7 +114,9 @@ class Hints:
         one; without, ask again when that is done (`Environment.when_loaded`)."""
         tally = self.tallies[target]
         size = sum([version.size for version in versions])
-        if tally.bytes + size > self.bytes_max:
+        if tally.bytes + size > self.bytes_max or (
+                self.cache_databases and tally.bytes + size > self.cache_bytes_max
+                and all(version.key[DATABASE_AT] in self.cache_databases for version in versions)):
             return self.drop(target, versions)
         hinted = [version.under(hint_key(target, version.key)) for version in versions
                   if len(version.key) <= STORED_KEY_BYTES_MAX]

@@ -86,7 +86,8 @@ cdef class Reports:
         cdef Question question = self.questions.get(name)
         if question is None:
             question = Question.__new__(Question)
-            if writer < 0 or name in self.overdue or not put_question(self, question, writer, key, hlc, actor):
+            if writer < 0 or name in self.overdue or (
+                    not put_question(self, question, writer, key, hlc, actor)):
                 return False
             question.reports, question.name, question.listeners = self, name, []
             question.due_ms = self.env.monotonic_ms + timers.SETTLING.at(max(

@@ -12,21 +12,20 @@ from engine.tables.table cimport Table
 from libc.stdint cimport uint32_t, uint64_t
 
 cdef enum:
-    SAMPLES = 32               # blocks of a table
     ENTRY_BYTES = 110          # that an entry may take in a memtable beside its key and value
 
 
-def dropped_share(Table table not None, Filter filter not None):
-    """Return the share of the table's bytes that the filter drops, judged by blocks at even distances in the
-    file. Raises DamagedFile, OSError."""
+def dropped_share(Table table not None, Filter filter not None, uint64_t blocks=32):
+    """Return the share of the table's bytes that the filter drops, judged by so many blocks at even distances
+    in the file. Raises DamagedFile, OSError."""
     cdef TableCursor cursor = TableCursor(table, None, 0)
     cdef double total = 0
     cdef uint64_t sample
     with nogil:
-        for sample in range(SAMPLES):
-            enter_block(cursor, table.file_bytes * (2 * sample + 1) // (2 * SAMPLES))
+        for sample in range(blocks):
+            enter_block(cursor, table.file_bytes * (2 * sample + 1) // (2 * blocks))
             total += share_of_block(cursor, filter)
-    return total / SAMPLES
+    return total / blocks
 
 
 def live_bytes(Memtable memtable not None, uint64_t sequence, RangeDeletes range_deletes not None,

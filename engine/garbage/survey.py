@@ -21,6 +21,8 @@ from engine.garbage.sampling import dropped_share, live_bytes
 
 GARBAGE_SHARE = 0.2            # makes a table wasteful: four bytes are rewritten for each that is freed
 TABLES_MAX = 64                # in one survey
+BLOCKS, FEW_BLOCKS = 32, 8     # that are read of a table
+SMALL_ENTRY_BYTES = 512
 TABLE_BYTES_MIN = 16 << 10
 FLUSH_GAIN_BYTES_MIN = 1 << 20
 MEMORY_GAIN_BYTES_MIN = 4 << 20
@@ -32,11 +34,13 @@ class Survey:
     """`now_ms` and `drop_below_hlc` are those of Engine.take_step. The tables numbered above `after` are
     sampled; `last` is where the next survey goes on, or 0 if none is left. Without `flushes` the survey
     leaves the memtables alone. If `wall_ms` is given, `held_bytes` estimates what is deleted or has expired
-    by then, and waits for the two limits."""
+    by then, and waits for the two limits. One that `is_brief` reads fewer blocks where each has many
+    entries."""
 
     def __init__(self, engine: Any, now_ms: int, drop_below_hlc: int, *, after: int = 0,
                  share: float = GARBAGE_SHARE, flushes: bool = True, wall_ms: int = 0,
-                 table_bytes_min: int = TABLE_BYTES_MIN) -> None:
+                 table_bytes_min: int = TABLE_BYTES_MIN, is_brief: bool = False) -> None:
+        self.is_brief = is_brief
         self.engine, self.view, self.share = engine, engine.view, share
         self.make_filter = engine.schedule.make_filter
         self.now_ms, self.drop_below_hlc, self.wall_ms = now_ms, drop_below_hlc, wall_ms
@@ -108,8 +112,9 @@ class Survey:
     def garbage_share(self, table: Any, now_ms: int, drop_below_hlc: int, *, with_memory: bool) -> float:
         """Return what a rewrite of the table would free: now, or after a flush if `with_memory`."""
         others = self.probe(with_memory, without={table.number})
-        return dropped_share(
-            table, GarbageFilter(others, self.owners_filter(now_ms, with_memory), now_ms, drop_below_hlc))
+        garbage = GarbageFilter(others, self.owners_filter(now_ms, with_memory), now_ms, drop_below_hlc)
+        is_brief = self.is_brief and table.file_bytes < SMALL_ENTRY_BYTES * table.properties.entries
+        return dropped_share(table, garbage, FEW_BLOCKS if is_brief else BLOCKS)
 
     def owners_filter(self, now_ms: int, with_memory: bool) -> Filter | None:
         return None if self.make_filter is None else self.make_filter(self.probe(with_memory, set()), now_ms)

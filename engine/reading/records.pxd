@@ -21,6 +21,7 @@ cdef class RecordCache:
     cdef readonly uint64_t budget_bytes, used_bytes
     cdef readonly uint64_t hits, evictions
     cdef readonly uint64_t count           # that came and were not evicted, whether or not they still hold
+    cdef uint64_t last_hash    # of the key of the last `lookup`
     cdef uint64_t* slots       # buckets of 8, a line each: 16 bits of the hash, 48 of a pointer
     cdef uint64_t mask         # of buckets
     cdef char** chunks         # in the order in which they were filled, `first` first

@@ -93,6 +93,7 @@ cdef class RecordCache:
         cdef uint64_t hash = key_hash(key, key_bytes)
         cdef bint found = view.lookup_memory(key, key_bytes, hash, out)
         cdef int answer
+        self.last_hash = hash
         if not found and self.count and self.find(key, key_bytes, hash, out):
             return FOUND
         answer = view.lookup_tables(key, key_bytes, hash, out, found, loads)

@@ -60,6 +60,8 @@ def wanted(config):
         raise Failure("processes need a port that they can share (directive port)")
     if reason := config.why_too_small(max(count, there)):
         raise Failure(f"maxmemory {reason}")
+    if reason := config.why_bound_too_small(max(count, there)):
+        raise Failure(f"eviction-disk-bytes {reason}")
     return max(count, there)
 
 

@@ -4,13 +4,13 @@ A script is not among them, since it could not be taken back if it added somethi
 The replicas of a cluster do not see commands, and judge their records instead (cluster/items/removals.pyx).
 """
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 from typing import Any
 
 from cluster.errors import DiskFull
 
 REMOVALS = frozenset("""
-    del delex delifeq getdel kv.del unlink
+    del delex delifeq getdel kv.del kv.evict unlink
     json.del json.forget
     hdel hgetdel kv.hpurge spop srem
     blmpop blpop brpop lmpop lpop lrem ltrim rpop
@@ -20,14 +20,17 @@ REMOVALS = frozenset("""
 FLUSHES = frozenset(("flushall", "flushdb"))       # these write so little that they are never refused
 
 
-def has_room_for(store: Any, rows: Iterable[Any]) -> bool:
+def has_room_for(store: Any, rows: Sequence[Any]) -> bool:
     """Return False if the commands have to wait for room. Raises WriteRefused if they may not run."""
     try:
         return bool(store.has_room())
     except DiskFull:
-        names = {row.name for row in rows if row.is_write} - FLUSHES
-        if not names <= REMOVALS:
+        if not only_remove(rows):
             raise
-    if names:
+    if any(row.is_write and row.name not in FLUSHES for row in rows):
         store.admit_removal()
     return True
+
+
+def only_remove(rows: Sequence[Any]) -> bool:
+    return all(row.name in REMOVALS or row.name in FLUSHES for row in rows if row.is_write)

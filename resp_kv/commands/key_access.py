@@ -187,7 +187,7 @@ ONE = {
         "exists", "strlen", "touch", "type", "watch", "memory|usage", "object|encoding", "object|freq",
         "object|idletime", "object|refcount", "kv.where", "hexists", "hlen", "hstrlen", "llen", "scard",
         "sismember", "zcard", "xlen"), LOOK),
-    **dict.fromkeys(("del", "unlink", "kv.del"), ("RM", "delete")),
+    **dict.fromkeys(("del", "unlink", "kv.del", "kv.evict"), ("RM", "delete")),
     **dict.fromkeys(("mset", "psetex", "setex", "restore", "restore-asking", "kv.set"), TARGET),
     **dict.fromkeys(("msetnx", "setnx"), ("OW", "insert")),
     **dict.fromkeys((

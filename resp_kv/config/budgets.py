@@ -24,6 +24,7 @@ SINGLE_NODE_LIMIT_MIN, CLUSTER_NODE_LIMIT_MIN = 90_000_000, 144 * MIB
 BUDGETS_SHARE = 0.6
 BUDGET_BYTES_MIN = 2 * MIB
 MARGIN = 1.25                      # times the limit: how high a peak may get
+EVICTION_DISK_BYTES, EVICTION_BYTES_MIN = "eviction-disk-bytes", 64 * MIB
 
 
 class Budget(NamedTuple):
@@ -109,6 +110,15 @@ def why_too_small(values: Mapping[str, Any], processes: int) -> str:
         "a node of a cluster needs" if is_member else "a node needs")
     return (f"of {values[MAXMEMORY]} bytes is too small: it bounds the whole process, and {who} at least "
             f"{-(-least_bytes // MIB)}mb. Data that does not fit stays on disk")
+
+
+def why_bound_too_small(values: Mapping[str, Any], processes: int) -> str:
+    """Return why no node can work within this eviction-disk-bytes, or ""."""
+    if not 0 < values[EVICTION_DISK_BYTES] < processes * EVICTION_BYTES_MIN:
+        return ""
+    who = f"{processes} processes need" if processes > 1 else "a node needs"
+    return (f"of {values[EVICTION_DISK_BYTES]} bytes is too small: it bounds the data folder with its log and "
+            f"its reserve, and {who} at least {processes * EVICTION_BYTES_MIN // MIB}mb")
 
 
 def megabytes(count: int) -> str:

@@ -74,6 +74,8 @@ class Config:
         problems += [" ".join(found) for found in contradictions(self._values)]
         if reason := self.why_too_small(1):
             problems.append(f"maxmemory {reason}")
+        if reason := self.why_bound_too_small(1):
+            problems.append(f"eviction-disk-bytes {reason}")
         if problems:
             kind = ArgumentError if any(_is_usage(setting) for setting, _ in refused) else ConfigurationError
             raise kind("\n".join(problems))
@@ -95,6 +97,19 @@ class Config:
     def why_too_small(self, processes) -> str:
         """Return why so many processes cannot run in `maxmemory`, or ""."""
         return budgets.why_too_small(self._values, processes)
+
+    def why_bound_too_small(self, processes) -> str:
+        """The same for `eviction-disk-bytes`."""
+        return budgets.why_bound_too_small(self._values, processes)
+
+    @property
+    def evicting_databases(self) -> tuple[int, ...]:
+        return self._values["eviction-databases"] if self._values["eviction-disk-bytes"] else ()
+
+    @property
+    def eviction_bytes(self) -> int:
+        """The bound of this node's folder, or 0 if no database evicts. Several processes divide it."""
+        return self._values["eviction-disk-bytes"] // self._system.processes if self.evicting_databases else 0
 
     def without_effect(self, processes=1) -> dict[str, str]:
         """Return {directive: reason} of those that differ from their default, and whose needs are not met
@@ -171,6 +186,8 @@ class Config:
                 raise _failed(name, f"{name} {wrong}")
         if reason := budgets.why_too_small(self._values | new, self._system.processes):
             raise _failed("maxmemory", f"maxmemory {reason}")
+        if reason := budgets.why_bound_too_small(self._values | new, self._system.processes):
+            raise _failed("eviction-disk-bytes", f"eviction-disk-bytes {reason}")
         before, warned = {name: self._values[name] for name in new}, self.warnings()
         self._values.update(new)
         changed = [name for name in new if new[name] != before[name] or DIRECTIVES[name].kind.is_reference]

@@ -267,7 +267,7 @@ memory("maxmemory", Memory(), "0",
        "the container or the process, if there is one.",
        mutable=True, needs=ALWAYS)
 memory("maxmemory-policy", EvictionPolicy(), "noeviction",
-       "Nothing is evicted: another policy is accepted with a warning, and this stays noeviction.",
+       "Another policy is accepted with a warning, and this stays noeviction: see `eviction-policy`.",
        mutable=True, needs=ALWAYS)
 _AUTO = " auto: a share of the memory limit, or {} without one."
 memory("memtable-bytes", OrAuto(Memory(MIB, ENGINE_BYTES_MAX)), "auto",
@@ -284,6 +284,17 @@ for _what in ("lazy-eviction", "lazy-expire", "lazy-server-del", "lazy-user-del"
     memory(f"lazyfree-{_what}", YesNo(), "no",
            "Deleting is always a small write; space comes back in compaction.", accepted=True,
            needs=never("deleting is always a small write"))
+
+eviction = _group("Eviction")
+eviction("eviction-databases", Databases(), "",
+         "The databases that are caches, and lose keys when the data folder nears its bound.",
+         mutable=True, ours=True, needs=given("eviction-disk-bytes"))
+eviction("eviction-disk-bytes", Memory(), "0",
+         "The bound of the data folder, without checkpoints, kept logs and dumps: 64mb or more for each "
+         "process. 0: nothing is evicted.", mutable=True, ours=True, needs=given("eviction-databases"))
+eviction("eviction-policy", Enum("allkeys-lru", "volatile-lru", "volatile-ttl"), "allkeys-lru",
+         "Which keys go: the least recently used, those among the keys with a TTL, or those that expire "
+         "first.", mutable=True, ours=True, needs=given("eviction-databases") + given("eviction-disk-bytes"))
 
 storage = _group("Storage engine")
 storage("log-bytes-max", Memory(MIB, ENGINE_BYTES_MAX), "512mb",

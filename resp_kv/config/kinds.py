@@ -314,8 +314,8 @@ class EvictionPolicy(Enum):
 
     def parse_word(self, word):
         if super().parse_word(word) != "noeviction":
-            raise Overruled("keys that do not fit into memory go to disk and are not evicted, so give "
-                            "the keys of a cache a time to live")
+            raise Overruled("keys that do not fit into memory go to disk. To bound a cache on disk, set "
+                            "eviction-databases, eviction-disk-bytes and eviction-policy")
         return "noeviction"
 
 

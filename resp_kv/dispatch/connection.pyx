@@ -38,7 +38,8 @@ import types
 
 cimport cython
 from cluster.bus.waits cimport FOR_REPLICA
-from cluster.errors import DiskFull, NeedsDisk, Stalled, StoreError
+from cluster.placement.keys cimport RECEIPTS
+from cluster.errors import CacheFull, DiskFull, NeedsDisk, Stalled, StoreError
 from cluster.quorum.levels import BadLevel
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from resp_kv.commands.call cimport DONE, MUST_WAIT
@@ -65,7 +66,7 @@ from resp_kv.resp.unread cimport Unread
 
 cdef object NEEDS_WORDS, STARTED, WAIT     # the imports fill them, so that no command has to look them up
 
-from resp_kv.commands.full_disk import has_room_for
+from resp_kv.commands.full_disk import has_room_for, only_remove
 from resp_kv.commands.permission import check
 from resp_kv.commands.read_port import READ_ONLY, as_read_only
 from resp_kv.commands.reply_limit import check_reply, is_short
@@ -468,11 +469,16 @@ cdef class Connection(Session):
         """False while the store has no room; raises WriteRefused where it refuses writes."""
         if not self.would_write(row):
             return True
+        cdef bint is_exec = row.name == "exec"
+        cdef int database = self.keyspace.database if row.is_write or is_exec else RECEIPTS    # no cache
         try:
-            if not self.traffic.has_room(self.keyspace.shared.store, self.parser.used):
+            if not self.traffic.has_room(self.keyspace.shared.store, database,
+                                         self.parser.used + is_exec * self.multi_bytes):
                 return False
-        except DiskFull:
-            rows = [row] if row.is_write else [queued for queued, _ in self.current_transaction.queued]
+        except DiskFull as error:
+            rows = [queued for queued, _ in self.current_transaction.queued] if is_exec else [row]
+            if isinstance(error, CacheFull) and not only_remove(rows):
+                raise
             if not has_room_for(self.keyspace.shared.store, rows):
                 return False
         self.wrote = True

@@ -92,7 +92,7 @@ cdef class Dispatcher:
 cdef inline int run_compiled(Connection c, Command row, Py_ssize_t before) except -1:
     if not row.is_write:
         return call_body(c, row, before)
-    if not c.traffic.has_room(c.keyspace.shared.store, 0):         # the brake finds its bytes in the log
+    if not c.traffic.has_room(c.keyspace.shared.store, c.keyspace.database, c.parser.used):
         c.wait(WAIT_ROOM)
         return MUST_WAIT
     c.wrote = True

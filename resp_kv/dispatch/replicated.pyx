@@ -392,7 +392,7 @@ cdef int join_batch(Connection c, Pipeline pipeline, Command row, const Arg* key
         return GENERAL_PATH
     cdef bytes first = stored_key(c, key) if stored is None else stored[0]
     if row.is_write:
-        if not c.traffic.has_room(c.keyspace.shared.store, c.parser.used):
+        if not c.traffic.has_room(c.keyspace.shared.store, c.keyspace.database, c.parser.used):
             return wait(c, WAIT_ROOM)
         pipeline.note_write(first, pipeline.write_level)
     cdef Words words = Words(c.argv, c.argc, c.db, 3 if c.out.resp3 else 2, c.reads_one_replica)
@@ -415,7 +415,7 @@ cdef int start_plain(Connection c, Pipeline pipeline, Command row, const Version
                  else versioned_value(v, words.expiry_at, now_ms, &deadline_ms))
         if value == NULL:
             return GENERAL_PATH
-        if not c.traffic.has_room(c.keyspace.shared.store, c.parser.used):
+        if not c.traffic.has_room(c.keyspace.shared.store, c.keyspace.database, c.parser.used):
             return wait(c, WAIT_ROOM)
         outcome = pipeline.set(c.keyspace.database, v[1].text, v[1].size, value.text, value.size,
                                <uint64_t>deadline_ms, AS_OK if words == NULL else AS_CONTEXT)

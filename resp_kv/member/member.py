@@ -19,6 +19,7 @@ from resp_kv.dispatch.replicated import ClusterDispatcher
 from resp_kv.member.across import OpenTransactions
 from resp_kv.member.adapters import Blocking, Claims, SharedChoices, SharedCode
 from resp_kv.member.caching import Caching
+from resp_kv.member.eviction import SharedEviction
 from resp_kv.member.expiry_votes import ExpiryVotes
 from resp_kv.member.heartbeats import Heartbeats
 from resp_kv.member.host import MemberHost
@@ -119,6 +120,7 @@ class LocalMember:
         self.register(Blocking(self.blocked))
         self.open_transactions = self.register(OpenTransactions(self))
         self.user_sharing = self.register(UserSharing(self))
+        self.eviction = self.register(SharedEviction(self))
 
     def register(self, protocol: Registered) -> Registered:
         """Give a protocol its messages and all later events. Protocols hear of an event in this order."""

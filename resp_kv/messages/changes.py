@@ -40,7 +40,7 @@ NAMES: dict[str, Name | None] = {
     "xgroup|setid": ("t", "xgroup-setid"), "xgroup|createconsumer": ("t", "xgroup-createconsumer"),
     "xgroup|delconsumer": ("t", "xgroup-delconsumer"),
     **dict.fromkeys(("xack", "xclaim", "xautoclaim", "xreadgroup", "migrate", "xackdel", "xdelex"), None),
-    "restore-asking": ("g", "restore"), "json.forget": ("d", "json.del"),
+    "restore-asking": ("g", "restore"), "json.forget": ("d", "json.del"), "kv.evict": ("e", "evicted"),
 }
 # What happens to the first and the second key of commands that do different things to them.
 PAIRS: dict[str, tuple[Name | None, Name]] = {
@@ -54,7 +54,7 @@ PAIRS: dict[str, tuple[Name | None, Name]] = {
 }
 ENDS = {b"LEFT": "l", b"RIGHT": "r", b"MIN": "min", b"MAX": "max"}
 ZADD_OPTIONS = frozenset((b"NX", b"XX", b"GT", b"LT", b"CH", b"INCR"))
-LEAVING = frozenset(("del", "rename_from", "move_from", "json.del"))
+LEAVING = frozenset(("del", "rename_from", "move_from", "json.del", "evicted"))
 LAST_FIRST = frozenset(("lmove", "blmove", "rpoplpush", "brpoplpush"))      # Redis tells of the push first
 EACH_MENTION = LAST_FIRST | {"json.mset", "mset", "msetex", "msetnx"}      # write a key for each mention
 # These make their last key anew, even if there was one, and Redis tells of that first.

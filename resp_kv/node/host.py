@@ -247,5 +247,12 @@ class Host:
     def wake_paused(self):
         """CLIENT PAUSE has ended or changed: run what was held back."""
 
+    def wake_writers(self):
+        """Writes that have waited for their quota may go on."""
+
+    def eviction_stats(self):
+        """Return the fields of INFO that eviction measures."""
+        return {"eviction_used_bytes": 0, "eviction_cache_bytes": 0, "eviction_warning": ""}
+
     def database_map_changed(self, numbers):
         """SWAPDB: physical numbers of the logical databases, to be kept with the data."""

@@ -12,7 +12,7 @@ from resp_kv.printable import printable
 RATE_SAMPLES = 16
 # The server's own error codes, which are counted however many codes scripts have invented.
 ERROR_CODES = ("BUSY CLUSTERDOWN CROSSSLOT ERR EXECABORT IOERR LOADING MISCONF NOAUTH NOPERM NOQUORUM "
-               "NOSCRIPT TIMEOUT WRONGPASS WRONGTYPE").split()
+               "NOSCRIPT OOM TIMEOUT WRONGPASS WRONGTYPE").split()
 ERROR_CODE_LETTERS_MAX = 31
 INFO_SEPARATORS = str.maketrans(dict.fromkeys("#:,=\r\n", "_"))
 
@@ -65,7 +65,8 @@ class Stats:
                 ("shared", ("hits", "misses", "expired")))
     COUNTED_HERE = ("total_connections_received", "rejected_connections", "evicted_clients",
                     "unexpected_error_replies", "evicted_scripts", "client_query_buffer_limit_disconnections",
-                    "client_output_buffer_limit_disconnections", "expired_subkeys", "dropped_commands")
+                    "client_output_buffer_limit_disconnections", "expired_subkeys", "dropped_commands",
+                    "evicted_keys", "evicted_bytes")
 
     def __init__(self, traffic, shared):
         self.traffic, self.shared = traffic, shared

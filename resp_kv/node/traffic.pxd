@@ -1,6 +1,7 @@
 from cluster.storage.store cimport Store
 from libc.stdint cimport int64_t, uint64_t
 from posix.time cimport CLOCK_MONOTONIC, clock_gettime, clockid_t, timespec
+from resp_kv.node.write_quota cimport WriteQuota
 
 cdef extern from "time.h" nogil:
     clockid_t CLOCK_BOOTTIME
@@ -53,4 +54,5 @@ cdef class Traffic:
     cdef readonly list told                # connections with messages that nobody has sent yet
     cdef public bint awaited               # clients wait for keys: waiting.py
     cdef public int observed               # of which commands somebody wants to know what they do
-    cdef bint has_room(self, Store store, size_t command_bytes) except -1
+    cdef public WriteQuota quota           # None unless a node with evicting databases has granted one
+    cdef bint has_room(self, Store store, int database, size_t command_bytes) except -1

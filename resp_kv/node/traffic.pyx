@@ -16,12 +16,14 @@ cdef class Traffic:
         self.woken, self.told, self.departing = [], [], []
 
     @cython.nonecheck(False)
-    cdef bint has_room(self, Store store, size_t command_bytes) except -1:
+    cdef bint has_room(self, Store store, int database, size_t command_bytes) except -1:
         """False: a write has to wait. Raises WriteRefused where the store takes none, but not on a node that
-        has others: they store what it cannot (cluster/requests/writes.pyx)."""
+        has others: they store what it cannot (cluster/requests/writes.pyx). Raises CacheFull on any node."""
         if self.slow_links:
             return False
         if not (room_or_refusal(store) if self.replicated else store.room()):
+            return False
+        if self.quota is not None and not self.quota.admits(database, command_bytes):
             return False
         store.admitted_bytes += command_bytes
         return True

@@ -138,6 +138,9 @@ class ServerHost(Host):
     def wake_paused(self):
         self.server.loop.call_soon(self.server.driver.resume_paused)
 
+    def wake_writers(self):
+        self.server.loop.call_soon(self.server.driver.resume_writers)
+
     # -- storage ------------------------------------------------------------------------------
 
     def old_dump(self):
@@ -265,6 +268,9 @@ class ServerHost(Host):
     def engine_stats(self):
         shown = self.server.space.shown_with(self.server.engine.stats()) | self.server.scrub.stats()
         return shown | {"disk_fault": self.server.disk_health.fault()} | self.server.estimator.stats()
+
+    def eviction_stats(self):
+        return self.server.eviction.stats()
 
     def loop_stats(self):
         driver = self.server.driver

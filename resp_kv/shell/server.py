@@ -69,7 +69,10 @@ from resp_kv.shell.storage.item_migration import migrate_items
 from resp_kv.shell.storage.keeping_disk import KeepingDisk
 from resp_kv.shell.storage.last_flush import flush_memtables, sync_all
 from resp_kv.shell.storage.old_dump import OldDumps
-from resp_kv.shell.storage.options import engine_options
+from resp_kv.shell.storage.options import engine_options, within_bound
+from resp_kv.shell.storage.walker import Walker
+from resp_kv.shell.eviction.service import EvictionService
+from resp_kv.eviction.alone import LocalEviction
 from resp_kv.shell.storage.reclaimer import Reclaimer
 from resp_kv.shell.storage.scrub import Scrub
 from resp_kv.shell.storage.store import EngineStore
@@ -226,7 +229,8 @@ class Server:
         set_aside.move_files(self.directory)
         disk = KeepingDisk(self.directory, self.config.get("log-keep-bytes"))
         # Without the time: all that comes here has a stamp, and a wrong system clock must leave no trace.
-        options = engine_options(self.config, total_bytes(self.directory))
+        self.engine_options = engine_options(self.config, total_bytes(self.directory))
+        options = within_bound(self.engine_options, self.config.eviction_bytes)
         self.engine = Engine.open(self.directory, options, disk=disk)
         for report in self.engine.reports:
             log.warning("%s", report)
@@ -278,7 +282,8 @@ class Server:
         self.reclaimer = Reclaimer(self.engine, self.background, shared)
         self.estimator = Estimator(self.reclaimer)
         self.reclamation = Reclamation(self.estimator, self.start)
-        self.space = DiskSpace(disk, store, self.background, self.reclaimer, self.estimator.latest)
+        self.space = DiskSpace(disk, store, self.background, self.reclaimer, self.estimator.latest,
+                               self.config.eviction_bytes)
         self.disk_health = DiskHealth(disk.gauge, self.background)
         self.expiry = ExpiryService(self.loop, store.expiry, self.driver, self.node.observers)
         self.background.reported_ms = self.expiry.purge_ms
@@ -294,6 +299,9 @@ class Server:
         self.summaries.load()
         self.follow_config(shared)
         self.governor = Governor(self, self.system_limits)
+        self.walker = Walker(self.driver, self.loop)
+        self.eviction = EvictionService(self, self.cluster.member.eviction if self.cluster else LocalEviction(
+            self.node, lambda walk, done: self.walker.start(store.walk(walk), walk, done)))
         log.info("data of %s opened in %.3f s", self.directory, time.monotonic() - began)
 
     def wall_ns(self):
@@ -620,6 +628,7 @@ class Server:
             self.processes.end()
         if self.dumps is not None:
             await self.dumps.source.stop()
+        self.walker.stop()
         self.reclaimer.stop()
         self.scrub.stop()
         await self.expiry.stop()

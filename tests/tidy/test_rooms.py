@@ -21,7 +21,7 @@ FLOORS = {
     "resp_kv": (
         "advice errors pattern printable shadowing shrinking", "config dead_data", "resp",
         "documents messages scripting", "users", "node rdb",
-        "commands", "routing metrics sentinel", "dispatch", "member",
+        "commands", "routing metrics sentinel eviction", "dispatch", "member",
         "shell autoscale", "cli",
     ),
 }

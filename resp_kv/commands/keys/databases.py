@@ -62,6 +62,10 @@ def swapdb(client, args):
     first = parsing.small_integer(args[1], "ERR invalid first DB index")
     second = parsing.small_integer(args[2], "ERR invalid second DB index")
     if parsing.existing_database(client, first) != parsing.existing_database(client, second):
+        evicting = client.node.config.evicting_databases
+        if (first in evicting) != (second in evicting):
+            raise CommandError("ERR SWAPDB is not allowed between a database in eviction-databases and "
+                               "another one, whose keys could then be evicted")
         client.node.watches.before_keys_vanish()
         client.node.swap_databases(first, second)
         client.node.watches.after_swap(first, second)

@@ -63,6 +63,8 @@ def section_text(name, client):
     fields = info_sections.keyspace(client.node, only_shown=True) if is_share else SECTIONS[name](client.node)
     if name == "server":
         fields = [*fields, *info_sections.sockets(client.node)]
+    if name == "memory" and client.db in client.node.config.evicting_databases:
+        fields = (dict(fields) | {"maxmemory_policy": client.node.config.get("eviction-policy")}).items()
     if name == "replication" and is_on_read_port(client):
         fields = [*info_fields(client), *[field for field in fields if field[0] != "role"]]
     if name in ("server", "cluster") and sees_one_redis(client):

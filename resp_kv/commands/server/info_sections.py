@@ -1,7 +1,7 @@
 """The sections of INFO: each is a function of the node that gives (field, value) pairs.
 
 Names and order are Redis 7.4's, so that exporters and dashboards work unchanged. A field whose
-subject does not exist here (replicas, scripts, forks, eviction) is shown at rest. What only
+subject does not exist here (replicas, scripts, forks) is shown at rest. What only
 resp-kv has stands in the sections Engine, Loop and Resp_kv.
 """
 
@@ -213,7 +213,8 @@ def stats(node):
         *at_rest("sync_full sync_partial_ok sync_partial_err"),
         ("expired_subkeys", counts.expired_subkeys), ("expired_keys", counts.expired_keys),
         ("expired_stale_perc", "0.00"),
-        *at_rest("expired_time_cap_reached_count expire_cycle_cpu_milliseconds evicted_keys"),
+        *at_rest("expired_time_cap_reached_count expire_cycle_cpu_milliseconds"),
+        ("evicted_keys", counts.evicted_keys),
         ("evicted_clients", counts.evicted_clients), ("evicted_scripts", counts.evicted_scripts),
         *at_rest("total_eviction_exceeded_time current_eviction_exceeded_time"),
         ("keyspace_hits", counts.keyspace_hits), ("keyspace_misses", counts.keyspace_misses),
@@ -402,7 +403,15 @@ def resp_kv(node):
             ("appendfsync", node.config.get("appendfsync")),
             ("ended_imports", " ".join(shelf_of(node).ended_imports())), *first_expiry(node),
             ("config_warnings", "; ".join(node.config.warnings())),
-            ("old_dump_file", dump.path if dump else "")]
+            ("old_dump_file", dump.path if dump else ""), *eviction(node)]
+
+
+def eviction(node):
+    config = node.config
+    return [("eviction_databases", " ".join(map(str, config.evicting_databases))),
+            ("eviction_policy", config.get("eviction-policy") if config.eviction_bytes else "noeviction"),
+            ("eviction_disk_bytes", config.eviction_bytes), ("evicted_bytes", node.stats.evicted_bytes),
+            *node.host.eviction_stats().items()]
 
 
 def first_expiry(node):

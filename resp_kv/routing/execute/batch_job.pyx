@@ -79,6 +79,13 @@ cdef BatchJob make_batch_job(bytes text, bytes key, int db, int resp, home, Leve
     return job
 
 
+def own_batch_job(bytes text, bytes key, int db, Levels levels):
+    """The same for commands of the node itself, whose keys are in one partition."""
+    cdef BatchJob job = make_batch_job(text, key, db, 2, None, levels)
+    job.parse()
+    return job
+
+
 cdef class BatchJob(Job):
     def __dealloc__(self):
         free(self.line_bytes.at)

@@ -7,7 +7,7 @@ present moment.
 from functools import partial
 
 from cluster.items.liveness cimport Liveness
-from cluster.placement.keys cimport DATABASE_AT, ITEM_BIT, PREFIX_BYTES, RECEIPTS, is_item_database
+from cluster.placement.keys cimport DATABASE_AT, ITEM_BIT, PREFIX_BYTES, RECEIPTS, is_item_database, owner_of
 from cluster.storage.store cimport FOUND
 from cluster.versions.expiry cimport deadline_or_never, expiry_from
 from cluster.versions.fields cimport Input, take_byte, take_number
@@ -24,14 +24,14 @@ from engine.memory.memtable cimport Memtable
 from engine.tables.cursor cimport TableCursor
 from engine.tables.table cimport Table
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
-from libc.string cimport memset
+from libc.string cimport memcpy, memset
 from resp_kv.shell.storage.rows cimport give_row
 
 from resp_kv.shell.storage.cluster_items import version_in
 
 cdef enum:
-    LIVE, RECLAIMABLE, TOMBSTONES, EXPIRED_STRINGS, COLLECTIONS, HINTS, CLASSES
-NAMES = "live", "reclaimable", "tombstones", "expired_strings", "collections", "hints"
+    LIVE, CACHED, RECLAIMABLE, TOMBSTONES, EXPIRED_STRINGS, COLLECTIONS, HINTS, CLASSES
+NAMES = "live", "cached", "reclaimable", "tombstones", "expired_strings", "collections", "hints"
 
 cdef enum:
     END_OF_KEYS = 0x40             # first bytes of keys: see cluster/storage/zones.py
@@ -46,6 +46,7 @@ cdef class Classifier:
     """`probe` shows the whole store, and `owners` is its compaction filter. `limits` are those of
     Engine.take_step. `items_hlc` is the present on a cluster, and 0 on a single node, whose filter finds all
     dead items. It runs in one thread, mostly without the GIL. It raises what reading and decoding do.
+    Live records are `cached` if the byte of their physical database in `caches` is not 0.
 
     next_deadline_ms   when the first record that it has seen will expire, or 0
     last_deadline_ms   when the last one has expired that still has to keep a value, or 0
@@ -58,8 +59,11 @@ cdef class Classifier:
     cdef readonly uint64_t last_deadline_ms
     cdef set head_deadlines
     cdef double[CLASSES] sums
+    cdef uint8_t[256] caches
 
-    def __init__(self, Probe probe not None, Filter owners, limits, uint64_t now_ms, items_hlc):
+    def __init__(self, Probe probe not None, Filter owners, limits, uint64_t now_ms, items_hlc,
+                 bytes caches=b""):
+        memcpy(self.caches, <char*>caches, min(<size_t>len(caches), sizeof(self.caches)))
         self.probe = probe
         self.owners = Filter() if owners is None else owners
         self.purge_ms, self.purge_hlc = limits
@@ -146,7 +150,7 @@ cdef class Classifier:
             if not self.liveness.is_live or (is_item_database(database) and self.liveness.is_covered(&row)):
                 return COLLECTIONS
         if not is_deleted_at(e, self.now_ms):
-            return LIVE
+            return CACHED if self.caches[<uint8_t>owner_of(database)] else LIVE
         if has_no_value(e):
             return TOMBSTONES
         return COLLECTIONS if zone & ITEM_BIT or is_head(&row) else EXPIRED_STRINGS

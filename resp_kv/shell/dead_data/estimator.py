@@ -12,6 +12,7 @@ from typing import Any
 
 from engine.garbage.survey import ENDLESS
 from resp_kv.dead_data import KINDS, DeadData
+from resp_kv.eviction.shares import Contents
 from resp_kv.shell.dead_data.kept_files import last_changes
 from resp_kv.shell.dead_data.replicas import Replicas
 from resp_kv.shell.dead_data.sample import Sample, log_bytes
@@ -26,7 +27,8 @@ RETRY_MS = 60_000                  # after a sample that could not read everythi
 
 class Estimator:
     """On a cluster, set `replicas`. `on_estimate` is called after each regular estimate. Whoever keeps a
-    snapshot for long adds the engine's version to `pinned`."""
+    snapshot for long adds the engine's version to `pinned`. `contents` divides the last estimate as eviction
+    needs it, for the physical databases whose byte in `caches` is not 0."""
 
     def __init__(self, reclaimer: Any) -> None:
         self.reclaimer, self.engine, self.background = reclaimer, reclaimer.engine, reclaimer.background
@@ -37,6 +39,7 @@ class Estimator:
         self.pinned: weakref.WeakSet[Any] = weakref.WeakSet()
         self.sampling = asyncio.Lock()
         self.sizes = DeadData()
+        self.caches, self.contents = b"", Contents()
         self.sampled: object = None        # the state in which the last sample began
         self.sampled_limits = (0, 0)
         self.outdated_ms = ENDLESS         # when time alone may change the result
@@ -75,7 +78,7 @@ class Estimator:
             self.sizes.awaiting_bytes > 0 and self.limits() != self.sampled_limits)
 
     def state(self) -> object:
-        return (self.reclaimer.state(), last_changes(self.engine.path), len(self.pinned),
+        return (self.reclaimer.state(), last_changes(self.engine.path), len(self.pinned), self.caches,
                 self.replicas and self.replicas.is_member)
 
     def expiry_ms(self) -> int:
@@ -99,7 +102,9 @@ class Estimator:
         snapshot_bytes = self.snapshot_bytes()
         logged_less_stored = self.engine.written_position - self.stored_bytes() - snapshot_bytes
         is_member = self.replicas is not None and self.replicas.is_member
-        sample = Sample(self.engine, self.sampled_limits, self.expiry_ms(), now_ms << 16 if is_member else 0)
+        sample = Sample(self.engine, self.sampled_limits, self.expiry_ms(), now_ms << 16 if is_member else 0,
+                        self.caches)
+        stored_bytes = self.stored_bytes()
         sample.should_end = lambda: self.background.stopping
         try:
             cpu_s = await self.loop.run_in_executor(self.background.sampler, cpu_time_of, sample.run)
@@ -108,6 +113,9 @@ class Estimator:
         sample.sizes["snapshot"] = snapshot_bytes
         self.sizes = DeadData(int(sample.sizes["reclaimable"]),
                               {kind: int(sample.sizes[kind]) for kind in KINDS}, now_ms)
+        kept = (int(sample.sizes["cached"]), int(sample.sizes["live"]), self.sizes.awaiting_bytes,
+                self.sizes.held["hints"])
+        self.contents = Contents(*kept, max(0, stored_bytes - sum(kept)))
         self.logged_less_stored = logged_less_stored - sample.kept_bytes
         self.outdated_ms = outdated_ms(sample)
         self.count += 1

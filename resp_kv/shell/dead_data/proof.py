@@ -32,7 +32,7 @@ class Proof:
     def advance(self, now_s: float) -> bool:
         """Ask for the next rounds. Return False if all is proved that can be for now."""
         parts = self.replicas.comparable_parts()
-        left = [part for part in parts if part.line_hlc <= self.goal_hlc]
+        left = [part for part in parts if self.reached_hlc(part) <= self.goal_hlc]
         self.done, self.total = len(parts) - len(left), len(parts)
         if self.repairer.settled_hlc(self.repairer.clock.drift_ms_max) <= self.goal_hlc:
             self.progress_s = now_s
@@ -42,6 +42,9 @@ class Proof:
             return False
         self.ask(left, now_s)
         return bool(left)
+
+    def reached_hlc(self, part: Any) -> int:
+        return int(part.line_hlc)
 
     def note_progress(self, left: list[Any], now_s: float) -> None:
         """A round of a large partition may take any time, so it counts unless it is a repetition."""
@@ -64,3 +67,15 @@ class Proof:
             self.rounds[part.partition] += 1
             self.asked_s[part.partition] = now_s
         self.replicas.wake()
+
+
+class OneRoundEach(Proof):
+    """Half of a proof, which begins at once. While deletes keep coming, each round can both verify the new
+    ones and raise the line past those that the round before has verified."""
+
+    def __init__(self, replicas: Replicas, now_s: float) -> None:
+        super().__init__(replicas, now_s)
+        self.goal_hlc = self.repairer.settled_hlc(self.repairer.clock.drift_ms_max) - 1
+
+    def reached_hlc(self, part: Any) -> int:
+        return int(part.verified_hlc)

@@ -29,7 +29,9 @@ UNREADABLE = EngineError, OSError, DamagedState, Malformed
 class Sample:
     """The arguments are those of Classifier. `sizes` gets the bytes of its classes, and of the kept files."""
 
-    def __init__(self, engine: Any, limits: tuple[int, int], now_ms: int, items_hlc: int) -> None:
+    def __init__(self, engine: Any, limits: tuple[int, int], now_ms: int, items_hlc: int,
+                 caches: bytes = b"") -> None:
+        self.caches = caches
         self.directory, self.make_filter = engine.path, engine.schedule.make_filter
         self.view, self.snapshot = engine.view, engine.snapshot()
         self.limits, self.now_ms, self.items_hlc = limits, now_ms, items_hlc
@@ -58,7 +60,7 @@ class Sample:
         self.sizes.update(kept)
         self.kept_bytes = sum(kept.values())
         owners = self.make_filter and self.make_filter(self.probe(), self.limits[0])
-        classifier = Classifier(self.probe(), owners, self.limits, self.now_ms, self.items_hlc)
+        classifier = Classifier(self.probe(), owners, self.limits, self.now_ms, self.items_hlc, self.caches)
         for table, offsets, weight in places_in(tables):
             try:
                 blocks = classifier.of_blocks(table, (each for each in offsets if not self.should_end()))

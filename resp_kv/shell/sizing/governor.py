@@ -47,7 +47,7 @@ from resp_kv.shell.memory import give_back_free_memory
 from resp_kv.shell.periodic import until_next
 from resp_kv.shell.sizing.limits import SystemLimits, machine_bytes
 from resp_kv.shell.sockets.link import limit_backlog
-from resp_kv.shell.storage.options import memory_options
+from resp_kv.shell.storage.options import memory_options, within_bound
 
 log = logging.getLogger("resp_kv.memory")
 
@@ -95,7 +95,7 @@ class Governor:
         self.page_caches = [self.node.keyspaces[0].shared.residents.cache]
         if server.cluster is not None:
             self.page_caches.append(server.cluster.cluster_node.replica.indexes.residents.cache)
-        for name in ("maxmemory", *BUDGETS):
+        for name in ("maxmemory", "eviction-databases", "eviction-disk-bytes", *BUDGETS):
             self.config.subscribe(name, self.reconfigure)
         self.follow_config()
 
@@ -188,10 +188,12 @@ class Governor:
         memtable_bytes, cache_bytes = self.budget(MEMTABLE), self.budget(BLOCK_CACHE)
         cache_step_bytes = min(options.block_cache_bytes, self.engine.cache.used_bytes - CACHE_STEP_BYTES)
         is_crowded = self.largest_value_bytes * LIMIT_PER_SHARED_VALUE > self.config.sizing.limit_bytes
-        wanted = replace(options, **memory_options(self.config, options.table_bytes_max),
+        unbounded = self.server.engine_options
+        wanted = replace(unbounded, **memory_options(self.config, unbounded.table_bytes_max),
                          compactions_max=1 if is_crowded else self.compactions_max,
                          memtable_bytes=self.memtable_step(memtable_bytes),
                          block_cache_bytes=max(cache_bytes, cache_step_bytes))
+        wanted = within_bound(wanted, self.config.eviction_bytes, self.server.space.table_bytes)
         if wanted != options:
             self.engine.resize(wanted)
             self.server.expiry.tracker.follow_engine()

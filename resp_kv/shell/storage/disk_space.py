@@ -70,7 +70,7 @@ class DiskSpace:
     `estimate` returns the node's DeadData. `on_growth` is called whenever the room may have become less."""
 
     def __init__(self, disk: ReserveDisk, store: Any, background: Any, reclaimer: Any,
-                 estimate: Callable[[], DeadData]) -> None:
+                 estimate: Callable[[], DeadData], bound_bytes: int = 0) -> None:
         self.estimate = estimate
         self.on_growth: Callable[[], None] = lambda: None
         self.held_weight: Callable[[], int] = int      # see cluster/commits/full_disks.py
@@ -78,8 +78,8 @@ class DiskSpace:
         self.quota_bytes = 0               # what was used when a quota last made the disk full
         self.disk, self.reserve, self.store, self.engine = disk, disk.reserve, store, store.engine
         self.background, self.reclaimer, self.loop = background, reclaimer, background.loop
-        self.least_allowance_bytes = max(ALLOWANCE_BYTES_MIN, min(
-            ALLOWANCE_BYTES, total_bytes(self.engine.path) // DISK_PER_ALLOWANCE))
+        self.bound_bytes = bound_bytes     # eviction-disk-bytes, of which the reserve takes a part
+        self.disk_bytes = total_bytes(self.engine.path)
         self.measured: object = None       # the steps that had ended when the next two numbers were taken
         self.table_bytes = self.largest_table_bytes = 0
         self.has_new_garbage = self.is_reclaiming = False
@@ -94,6 +94,11 @@ class DiskSpace:
         self.check_room(self.headroom_bytes())     # as for resuming, so that a restart changes nothing
 
     # -- sizes --------------------------------------------------------------------------------
+
+    @property
+    def least_allowance_bytes(self) -> int:
+        return max(ALLOWANCE_BYTES_MIN, min(ALLOWANCE_BYTES, self.disk_bytes // DISK_PER_ALLOWANCE,
+                                            self.bound_bytes // TABLES_PER_ALLOWANCE or ALLOWANCE_BYTES))
 
     def free_bytes(self) -> int:
         """Return what every user could allocate, quotas aside."""
@@ -275,6 +280,13 @@ class DiskSpace:
         self.became_full.clear()
         log.warning("%s: the disk has room again, and writes are accepted", self.engine.path)
         return True
+
+    def note_shortage(self) -> None:
+        """The folder is near its bound: garbage goes as early as on a full disk, and the reserve keeps little
+        more than it needs."""
+        self.store.was_full, self.full_s = True, self.loop.time()
+        if not (self.store.is_full or self.disk.kept_bytes):
+            self.reserve.release(SHRINK_BYTES_MAX, self.wanted_bytes() + int(self.engine.options.log_bytes_max))
 
     def remedy(self) -> str:
         copies = [path for path in (os.path.join(self.engine.path, name) for name in (CHECKPOINT, KEPT_LOG))

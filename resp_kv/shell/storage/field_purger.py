@@ -31,6 +31,7 @@ from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys import stored_key
 from cluster.storage.due_hashes import DueHashes
 from resp_kv.commands.full_disk import has_room_for
+from resp_kv.commands.internal_client import InternalClient
 from resp_kv.commands.portions import run_to_end
 from resp_kv.errors import CommandError
 from resp_kv.node.consistency import Consistency
@@ -48,15 +49,6 @@ MOVED_AT_ONCE = 500                # from the result of a walk into the schedule
 CHECKED_MIN = 128                  # hashes in a schedule that is worth a check
 WALK_REST = 10                     # after an overflow: from walk to walk, in multiples of what one takes
 FOREVER_MS = (1 << 64) - 1
-
-
-class InternalClient:
-    """What a handler and the observers need of a client, for a command that the node runs by itself."""
-
-    is_guest, tracked = True, False
-
-    def __init__(self, node: Any, db: int) -> None:
-        self.node, self.db, self.keyspace = node, db, node.keyspaces[db]
 
 
 class FieldPurger:

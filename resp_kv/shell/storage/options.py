@@ -1,5 +1,7 @@
 """Directives to engine options."""
 
+from dataclasses import replace
+
 from engine.options import KIB, Options
 from resp_kv.config.budgets import Cap
 
@@ -21,6 +23,9 @@ BLOCK_ENTRIES_MIN = 12
 DISK_PER_TABLE = 16
 SMALL_TABLE_BYTES, DISK_PER_SMALL_TABLE = 8 << 20, 8       # on a tiny disk, so that flushes stay rare
 DISK_PER_LOG_STEP = 64
+# Within a bound, what the log and a merge take is lost to the data.
+BOUND_PER_LOG, BOUND_PER_LOG_STEP, BOUND_PER_TABLE, BOUND_PER_LEVEL1 = 64, 256, 96, 24
+BOUNDED_OVERLAP_TABLES = 5
 READAHEAD = Cap(Options.compaction_readahead_bytes, 2048, 64 * KIB)       # of each input of a compaction
 SCAN_READAHEAD = READAHEAD._replace(default=Options.scan_readahead_bytes)
 
@@ -48,3 +53,18 @@ def memory_options(config, table_bytes_max):
     return {"level_bytes_base": level_bytes, "level1_bytes_max": level1_bytes_max,
             "compaction_readahead_bytes": READAHEAD.under(config.sizing.limit_bytes),
             "scan_readahead_bytes": SCAN_READAHEAD.under(config.sizing.limit_bytes)}
+
+
+def within_bound(options: Options, bound_bytes: int, table_bytes: int = 0) -> Options:
+    """Return the options for a folder with a bound, unless that is 0. They grow with tables that have outgrown
+    it, or there would be too many files."""
+    if not bound_bytes:
+        return options
+    scale = bound_bytes << (table_bytes // bound_bytes // 2).bit_length()
+    return replace(
+        options, log_bytes_max=min(options.log_bytes_max, scale // BOUND_PER_LOG),
+        log_reserve_bytes=min(options.log_reserve_bytes, scale // BOUND_PER_LOG_STEP),
+        table_bytes_max=min(options.table_bytes_max, scale // BOUND_PER_TABLE),
+        level_bytes_base=min(options.level_bytes_base, scale // BOUND_PER_LEVEL1),
+        level1_bytes_max=min(options.level1_bytes_max, scale // BOUND_PER_LEVEL1),
+        overlap_tables_max=BOUNDED_OVERLAP_TABLES)

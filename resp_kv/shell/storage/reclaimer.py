@@ -35,11 +35,13 @@ QUIET_S_MAX = 600.0
 @dataclass
 class Pass:
     """One pass of `reclaim_all`, which rewrites each table of which this `share` is garbage. `done` and
-    `total` count the bytes of tables."""
+    `total` count the bytes of tables. Passes that follow each other closely set `is_brief`, and do not look
+    for what repair holds back."""
 
     share: float
     table_bytes_min: int = TABLE_BYTES_MIN
     should_end: Callable[[], bool] = lambda: False
+    is_brief: bool = False
     done: int = 0
     total: int = 0
 
@@ -151,7 +153,8 @@ class Reclaimer:
 
     async def rewrite_some(self, work: Pass, after: int, sizes: dict[int, int]) -> int:
         """Run one survey of a pass, and its rewrites. Return where the next one goes on, or 0."""
-        survey = await self.run_survey(after, work.share, flushes=False, table_bytes_min=work.table_bytes_min)
+        survey = await self.run_survey(after, work.share, flushes=False, table_bytes_min=work.table_bytes_min,
+                                       is_brief=work.is_brief)
         # Rewriting a table that a checkpoint shares takes more space, so the lower bar is not for those.
         survey.wasteful -= {table.number for table in survey.tables if table.number in survey.wasteful
                             and survey.shares[table.number] < GARBAGE_SHARE and is_linked(table)}
@@ -170,11 +173,11 @@ class Reclaimer:
         return survey.last
 
     async def run_survey(self, after: int, share: float, *, flushes: bool,
-                         table_bytes_min: int = TABLE_BYTES_MIN) -> Survey:
+                         table_bytes_min: int = TABLE_BYTES_MIN, is_brief: bool = False) -> Survey:
         self.survey = survey = Survey(
             self.engine, *self.background.limits(), after=after, flushes=flushes, share=share,
-            table_bytes_min=table_bytes_min,
-            wall_ms=0 if self.hasten_repair is None else self.shared.clock.now_ms)
+            table_bytes_min=table_bytes_min, is_brief=is_brief,
+            wall_ms=0 if self.hasten_repair is None or is_brief else self.shared.clock.now_ms)
         await self.loop.run_in_executor(self.background.compactors, survey.run)
         self.survey = None
         if survey.error is not None and str(survey.error) != self.complaint:

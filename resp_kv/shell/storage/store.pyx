@@ -22,6 +22,7 @@ from engine.log.patch cimport Bytes, Patch, base_bytes_min, open_patch, rebuild
 from engine.memory.nodes cimport prefix_of
 from engine.staging cimport lend
 from libc.stdint cimport uint32_t, uint64_t
+from resp_kv.eviction.recent_reads cimport note_read
 from resp_kv.node.blocking_reads cimport note_blocking_read
 from resp_kv.node.traffic cimport monotonic_ns
 from resp_kv.shell.counting.changes cimport note_key
@@ -142,6 +143,8 @@ cdef class EngineStore(Store):
             self.is_retrying = False
             if answer == FOUND and entry.value_bytes > self.largest_value_bytes:
                 self.largest_value_bytes = entry.value_bytes
+            if self.recent_reads is not None and answer == FOUND and entry.kind == PUT:
+                note_read(self.recent_reads, key, self.engine.records.last_hash)
             return give_row(answer, &entry, out)
         except (engine_errors.EngineError, OSError) as error:
             self.meet(error)

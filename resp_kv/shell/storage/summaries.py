@@ -43,6 +43,14 @@ class Summaries:
     def __init__(self, store: Any, parts: dict[int, Any], now_ms: Callable[[], int]) -> None:
         self.store, self.engine, self.parts, self.now_ms = store, store.engine, parts, now_ms
         self.path = Path(self.engine.path, FILE)
+        self.bytes_max = sys.maxsize
+
+    def limit(self, bytes_max: int) -> None:
+        """Keep no larger file from now on. 0 lifts the limit."""
+        self.bytes_max = bytes_max or sys.maxsize
+        with contextlib.suppress(OSError):
+            if self.path.stat().st_size > self.bytes_max:
+                self.path.unlink()
 
     def load(self) -> bool:
         """Call this at the start, before anything is scanned. Return whether the file has counted."""
@@ -120,6 +128,8 @@ class Summaries:
     def write(self, collected: tuple[bytes, Any]) -> None:
         """No fsync is needed, since a torn file fails its checksum."""
         fingerprint, content = collected[0], marshal.dumps(collected[1])
+        if len(content) > self.bytes_max:
+            return
         temporary = self.path.with_name(FILE + ".new")
         try:
             with temporary.open("wb") as file:

@@ -1,0 +1,1 @@
+"""Measures the data folder against eviction-disk-bytes, and starts the work that keeps it below."""

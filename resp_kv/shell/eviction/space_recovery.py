@@ -1,0 +1,64 @@
+"""Turns evictions into free space, without the rests of the regular background work.
+
+An eviction only writes a tombstone. The value goes when its table is rewritten, and on a cluster the
+tombstone goes after two repair rounds.
+"""
+
+import asyncio
+from collections.abc import Callable
+from typing import Any
+
+from resp_kv.shell.dead_data.proof import OneRoundEach
+from resp_kv.shell.storage.reclaimer import Pass
+
+GARBAGE_SHARE, GARBAGE_SHARE_MIN = 0.25, 0.02      # of a table that is worth a rewrite
+REST_S = 0.02
+FRUITLESS_REST, UNHURRIED_REST = 2, 10             # times as long as a pass took
+PROOF_LOOK_S, PROOF_PERIOD_S = 0.02, 2.0
+
+
+class SpaceRecovery:
+    """`on_progress` is called when space may have come back."""
+
+    def __init__(self, server: Any, on_progress: Callable[[], None]) -> None:
+        self.server, self.on_progress = server, on_progress
+        self.garbage_share = GARBAGE_SHARE
+        self.is_rewriting = self.is_proving = False
+
+    def rewrite_tables(self, *, is_urgent: bool) -> None:
+        if not self.is_rewriting:
+            self.is_rewriting = True
+            self.server.start(self.rewrite(is_urgent))
+
+    def prove_deletes(self) -> None:
+        if not self.is_proving:
+            self.is_proving = True
+            self.server.start(self.prove())
+
+    async def rewrite(self, is_urgent: bool) -> None:
+        """Dead data that is spread thinly is rewritten only when there is no other."""
+        background, began_s = self.server.background, self.server.loop.time()
+        background.lacks_room = is_urgent
+        try:
+            work = Pass(self.garbage_share if is_urgent else GARBAGE_SHARE, is_brief=True)
+            has_replaced = await self.server.reclaimer.reclaim_all(work)
+            background.lacks_room = False
+            self.garbage_share = min(GARBAGE_SHARE, max(GARBAGE_SHARE_MIN, work.share * (1.5 if has_replaced else 0.7)))
+            if not is_urgent or not has_replaced:
+                rest = FRUITLESS_REST if is_urgent else UNHURRIED_REST
+                await asyncio.sleep(max(REST_S, rest * (self.server.loop.time() - began_s)))
+        finally:
+            self.is_rewriting = False
+        self.on_progress()
+
+    async def prove(self) -> None:
+        loop = self.server.loop
+        began_s = loop.time()
+        try:
+            proof = OneRoundEach(self.server.estimator.replicas, began_s)
+            while not self.server.background.stopping and proof.advance(loop.time()):
+                await asyncio.sleep(PROOF_LOOK_S)
+            self.on_progress()
+            await asyncio.sleep(began_s + PROOF_PERIOD_S - loop.time())
+        finally:
+            self.is_proving = False

@@ -78,6 +78,8 @@ class Options:
     block_entries_min: int = 0
     """A compressed block with fewer entries goes on to twice block_bytes. Zstandard builds its code tables
     for each block, which takes about half of its time at 4 KiB."""
+    level0_bytes_max: int = 0
+    """If not 0, a level 0 that is larger goes down however few tables it has."""
 
     def __post_init__(self):
         least = {
@@ -105,6 +107,7 @@ class Options:
             "level1_bytes_max": 0,
             "level0_tables_patience": 0,
             "block_entries_min": 0,
+            "level0_bytes_max": 0,
         }
         most = {
             "block_bytes": 16 * MIB,

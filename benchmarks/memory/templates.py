@@ -131,7 +131,7 @@ LEFT_OUT = {
     **dict.fromkeys(("eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro", "watch"),
                     "scripts and transactions are the ways in which the others run"),
     **dict.fromkeys(("restore", "restore-asking", "migrate", "move"), "it needs a second server or database"),
-    **dict.fromkeys(("kv.conflicts", "kv.where", "kv.hpurge", "object|refcount", "object|idletime",
-                     "object|freq", "pfdebug"), "it reads no value"),
+    **dict.fromkeys(("kv.conflicts", "kv.where", "kv.evict", "kv.hpurge", "object|refcount",
+                     "object|idletime", "object|freq", "pfdebug"), "it reads no value"),
     **dict.fromkeys((f"json.{name}" for name in JSON_COMMANDS), "the Redis beside it has no JSON module"),
 }

@@ -169,7 +169,7 @@ def choose_dropped(version, busy):
 def scores(version, options):
     """Pairs (score, level) of every level that can be pushed down."""
     count = len(version.levels[0])
-    least = CROWDED_SCORE if count >= options.slowdown_tables else 0
+    least = CROWDED_SCORE if count >= options.slowdown_tables else int(is_level0_large(version, options))
     yield max(least, count / level0_tables_due(version, options)), 0
     for level, allowed in enumerate(level_sizes(version, options)[:-1], 1):
         yield version.level_bytes(level) / allowed, level
@@ -179,6 +179,10 @@ def level0_tables_due(version, options):
     if version.level_bytes(0) >= version.level_bytes(1) or has_large_blocks(version.levels[0]):
         return options.level0_tables_trigger
     return max(options.level0_tables_trigger, options.level0_tables_patience)
+
+
+def is_level0_large(version, options):
+    return 0 < options.level0_bytes_max < version.level_bytes(0)
 
 
 def has_large_blocks(tables):
@@ -205,7 +209,7 @@ def choose_level0(version, options, busy):
     """A table that overlaps no other, else all of level 0 that is free, goes down; else, when there is
     too much of it, together."""
     free = [table for table in version.levels[0] if table not in busy]
-    if len(free) < options.level0_tables_trigger:
+    if len(free) < (1 if is_level0_large(version, options) else options.level0_tables_trigger):
         return None
     for table in reversed(free):
         if stands_alone(table, version, options):

@@ -117,8 +117,8 @@ def why_bound_too_small(values: Mapping[str, Any], processes: int) -> str:
     if not 0 < values[EVICTION_DISK_BYTES] < processes * EVICTION_BYTES_MIN:
         return ""
     who = f"{processes} processes need" if processes > 1 else "a node needs"
-    return (f"of {values[EVICTION_DISK_BYTES]} bytes is too small: it bounds the data folder with its log and "
-            f"its reserve, and {who} at least {processes * EVICTION_BYTES_MIN // MIB}mb")
+    return (f"of {values[EVICTION_DISK_BYTES]} bytes is too small: it bounds the data folder with its log "
+            f"and its reserve, and {who} at least {processes * EVICTION_BYTES_MIN // MIB}mb")
 
 
 def megabytes(count: int) -> str:

@@ -78,7 +78,7 @@ class Evictor:
         self.ranges: dict[int, list[Range]] = {}       # of the partitions of this lap
         self.own_bytes = self.other_bytes = self.goal_bytes = 0
         self.large_bytes = RUN_BYTES_MAX               # what large collections have freed lately
-        self.runs = self.laps = self.resumes_ms = 0
+        self.runs = self.laps = self.resumes_ms = self.rotated_ms = 0
         self.is_walking = self.is_barren = False
         self.has_found_keys = True                     # in this lap
 
@@ -92,14 +92,16 @@ class Evictor:
             self.has_found_keys, self.is_barren, self.resumes_ms = True, False, 0
 
     def follow_config(self) -> None:
-        """Keep a filter of the right size while eviction is on, and none otherwise."""
+        """Keep a filter of the right size while eviction is on, and none otherwise. A lower bound keeps the
+        filter, since that is when its reads are needed."""
         config = self.node.config
-        bytes_max = min(FILTER_BYTES_MAX, config.eviction_bytes // BOUND_PER_FILTER_BYTE,
-                        config.sizing.limit_bytes // MEMORY_PER_FILTER_BYTE or FILTER_BYTES_MAX)
-        if not bytes_max:
+        memory_bytes = config.sizing.limit_bytes // MEMORY_PER_FILTER_BYTE
+        bytes_max = min(FILTER_BYTES_MAX, memory_bytes or FILTER_BYTES_MAX)
+        wanted_bytes = min(bytes_max, config.eviction_bytes // BOUND_PER_FILTER_BYTE)
+        if not wanted_bytes:
             self.recent_reads = None
-        elif self.recent_reads is None or not bytes_max // 2 < self.recent_reads.size_bytes <= bytes_max:
-            self.recent_reads = RecentReads(bytes_max)
+        elif self.recent_reads is None or not wanted_bytes // 2 < self.recent_reads.size_bytes <= bytes_max:
+            self.recent_reads = RecentReads(wanted_bytes)
         if self.recent_reads is not None:
             self.recent_reads.use_databases(configured_modes(self.node))
         self.shared.store.recent_reads = self.recent_reads
@@ -108,7 +110,7 @@ class Evictor:
         """Begin the next run, if one is wanted and possible. Call it in a turn."""
         now_ms = self.node.monotonic_ms
         if self.recent_reads is not None and self.recent_reads.is_full:
-            self.recent_reads.rotate()
+            self.forget_older_reads()
         if (self.freed_bytes >= self.goal_bytes or self.is_walking or self.runs >= RUNS_MAX
                 or now_ms < self.resumes_ms or self.node.traffic.paused or self.modes == NO_DATABASES):
             return
@@ -133,11 +135,17 @@ class Evictor:
         self.is_barren, self.has_found_keys = not self.has_found_keys, False
         if self.is_barren:
             self.goal_bytes = 0
-            self.resumes_ms = now_ms + max(BARREN_REST_MS_MIN, min(YOUNG_MS_MAX, BARREN_REST * self.sweep.lap_ms))
+            rest_ms = min(YOUNG_MS_MAX, BARREN_REST * self.sweep.lap_ms)
+            self.resumes_ms = now_ms + max(BARREN_REST_MS_MIN, rest_ms)
             return
         self.laps += 1
-        if self.recent_reads is not None and self.laps % LAPS_OF_A_GENERATION == 0:
+        if self.laps % LAPS_OF_A_GENERATION == 0:
+            self.forget_older_reads()
+
+    def forget_older_reads(self) -> None:
+        if self.recent_reads is not None:
             self.recent_reads.rotate()
+            self.rotated_ms = self.node.now_ms
 
     # -- one run ------------------------------------------------------------------------------
 
@@ -146,7 +154,8 @@ class Evictor:
         bytes_max = min(RUN_BYTES_MAX, KEYS_PER_VICTIM * (self.goal_bytes - self.freed_bytes))
         candidates = Candidates(ranges, self.modes, self.node.now_ms, bytes_max, self.large_bytes)
         self.is_walking = True
-        self.replicas.walk(candidates, partial(self.walked, Run(partition, candidates, self.shared.clock.last)))
+        run = Run(partition, candidates, self.shared.clock.last)
+        self.replicas.walk(candidates, partial(self.walked, run))
 
     def walked(self, run: Run, candidates: Candidates) -> None:
         self.is_walking = False
@@ -176,7 +185,7 @@ class Evictor:
     def victims_of(self, candidates: Candidates) -> list[tuple[int, bytes, int, bool]]:
         if self.recent_reads is not None:
             candidates.note_ranks(self.recent_reads.ranks(candidates.hashes()))
-        young_ms = self.node.now_ms - min(YOUNG_MS_MAX, self.sweep.lap_ms // 2)
+        young_ms = max(self.rotated_ms, self.node.now_ms - min(YOUNG_MS_MAX, self.sweep.lap_ms // 2))
         candidates.score(self.node.config.get("eviction-policy") == "volatile-ttl", young_ms << 16)
         return candidates.up_to(self.threshold.with_run(candidates))
 

@@ -31,7 +31,8 @@ class Throttle:
 
     def grant(self, member: int, count: int, refusal: str = "") -> None:
         """Replace a member's last grant by one of so many bytes from now on."""
-        self.grants[member] = Grant(self.quota.spent_bytes + count, refusal, self.node.monotonic_ms + VALID_MS)
+        lapses_ms = self.node.monotonic_ms + VALID_MS
+        self.grants[member] = Grant(self.quota.spent_bytes + count, refusal, lapses_ms)
         self.update()
 
     def withdraw(self, member: int) -> None:
@@ -42,7 +43,8 @@ class Throttle:
         now_ms, quota = self.node.monotonic_ms, self.quota
         self.grants = {member: grant for member, grant in self.grants.items()
                        if member == THIS_NODE or grant.lapses_ms > now_ms}
-        least = min(self.grants.values(), key=lambda grant: (grant.limit_bytes, not grant.refusal), default=None)
+        least = min(self.grants.values(), key=lambda grant: (grant.limit_bytes, not grant.refusal),
+                    default=None)
         self.node.traffic.quota = None if least is None else quota
         if least is not None:
             quota.limit_bytes, quota.refusal = least.limit_bytes, least.refusal

@@ -100,8 +100,9 @@ class SharedEviction(LocalEviction, PeerProtocol):
             return
         others = self.local.counted_others()
         votes = [self.modes, *[self.modes_elsewhere.get(member, NO_DATABASES) for member in others]]
-        hopes = [self.modes, *[self.modes_elsewhere.get(member) or self.presumed(member) for member in others]]
-        agreed, possible = (by_majority(votes), by_majority(hopes)) if self.is_possible else (NO_DATABASES,) * 2
+        agreed = possible = NO_DATABASES
+        if self.is_possible:
+            agreed, possible = by_majority(votes), by_majority([self.modes, *map(self.presumed, others)])
         self.caches = bytes(map(min, self.modes, possible))
         self.evictor.use_modes(bytes(map(min, self.modes, agreed)))
         self.throttle.use_databases(bytes(map(max, self.caches, agreed)))
@@ -111,7 +112,8 @@ class SharedEviction(LocalEviction, PeerProtocol):
         self.limit_hints()
 
     def presumed(self, member: int) -> bytes:
-        return NO_DATABASES if self.local.is_connected(member) and self.roster.is_alive(member) else ALL_DATABASES
+        is_here = self.local.is_connected(member) and self.roster.is_alive(member)
+        return self.modes_elsewhere.get(member, NO_DATABASES if is_here else ALL_DATABASES)
 
     def limit_hints(self) -> None:
         """Hints of a cache would keep the values that its evictions free."""
@@ -151,7 +153,8 @@ class SharedEviction(LocalEviction, PeerProtocol):
     def consult(self, partition: int, candidates: Candidates, then: Callable[[], None]) -> None:
         others = [member for member in self.roster.plans[partition].replicas if member != self.roster.me]
         freed_bytes, self.told_bytes = self.evictor.own_bytes - self.told_bytes, self.evictor.own_bytes
-        args = [RUN, b"%d" % partition, candidates.stopped_at or b"", b"%d" % freed_bytes, candidates.hashes()]
+        cursor = candidates.stopped_at or b""
+        args = [RUN, b"%d" % partition, cursor, b"%d" % freed_bytes, candidates.hashes()]
 
         def answered() -> None:
             for reply in call.replies.values():
@@ -173,8 +176,8 @@ class SharedEviction(LocalEviction, PeerProtocol):
     def evict(self, db: int, victims: list[Victim], then: Callable[[list[int] | None], None]) -> None:
         """Whatever the node's levels are, it takes the log of a majority, and no fallback counts."""
         config = self.node.config
-        levels = Levels(QUORUM, QUORUM, config.get("read-request-timeout"), config.get("write-request-timeout"),
-                        STRICT)
+        levels = Levels(QUORUM, QUORUM, config.get("read-request-timeout"),
+                        config.get("write-request-timeout"), STRICT)
         text = encoded_commands([[EVICT, key, b"%d" % stamp] for key, stamp in victims])
         first = stored_key(self.node.keyspaces[db].database, victims[0][0])
         self.local.router.run(own_batch_job(text, first, db, levels), partial(hand_over, then))

@@ -65,6 +65,14 @@ GROUPS = {
         counter("key_hits", "Reads that found their key."),
         counter("key_misses", "Reads that did not find their key."),
     ),
+    "Eviction": (
+        counter("keys_evicted", "Keys that this node has evicted. The sum over a cluster has each key once."),
+        counter("evicted_bytes", "Bytes of those keys and their values."),
+        gauge("eviction_bound_bytes", "The bound of the data folder, or 0 while no database evicts."),
+        gauge("eviction_used_bytes", "How much of the bound the files take."),
+        gauge("eviction_cache_bytes", "Estimated size of the live keys of the evicting databases."),
+        gauge("eviction_warning", "1 while `resp-kv status` has a warning about eviction."),
+    ),
     "Server": (
         gauge("info", "Always 1, with the version and the node id.", "version", "node_id"),
         counter("loop_cpu_seconds", "CPU time of the thread that serves clients."),

@@ -36,6 +36,8 @@ STATS = (
     ("keyspace_hits", "key_hits"),
     ("keyspace_misses", "key_misses"),
     ("expired_keys", "keys_expired"),
+    ("evicted_keys", "keys_evicted"),
+    ("evicted_bytes", "evicted_bytes"),
 )
 ENGINE_STATS = (
     ("flushes", "flushes"),
@@ -89,6 +91,7 @@ def collect(node):
         yield from requests(node.meter)
     yield from keys(node)
     yield from storage(node)
+    yield from eviction(node)
     yield from loop(node)
     if node.cluster is not None and node.cluster.ready:
         yield from cluster(node.cluster)
@@ -182,6 +185,14 @@ def storage(node):
     yield single("disk_free_bytes", free)
     yield single("disk_total_bytes", total)
     yield from dead_data(DeadData.from_fields(numbers) or DeadData())
+
+
+def eviction(node):
+    numbers = node.host.eviction_stats()
+    yield single("eviction_bound_bytes", node.config.eviction_bytes)
+    yield single("eviction_used_bytes", numbers["eviction_used_bytes"])
+    yield single("eviction_cache_bytes", numbers["eviction_cache_bytes"])
+    yield single("eviction_warning", bool(numbers["eviction_warning"]))
 
 
 def dead_data(estimate):

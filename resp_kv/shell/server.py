@@ -31,6 +31,7 @@ from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.index import CommandIndex
 from resp_kv.config.addresses import cluster_client_port, plain_address, speaks_tls
 from resp_kv.documents import libraries as json_libraries
+from resp_kv.eviction.alone import LocalEviction
 from resp_kv.node.cluster_view import GONE
 from resp_kv.node.node import Node
 from resp_kv.node.stats import RATE_SAMPLES
@@ -39,6 +40,7 @@ from resp_kv.shell import early_signals, pidfile
 from resp_kv.shell.dead_data.estimator import Estimator
 from resp_kv.shell.dead_data.pressure import Pressure
 from resp_kv.shell.dead_data.reclamation import Reclamation
+from resp_kv.shell.eviction.service import EvictionService
 from resp_kv.shell.expiry.service import ExpiryService
 from resp_kv.shell.file_limit import FileLimit
 from resp_kv.shell.folder_version import has_topology, is_older
@@ -70,13 +72,11 @@ from resp_kv.shell.storage.keeping_disk import KeepingDisk
 from resp_kv.shell.storage.last_flush import flush_memtables, sync_all
 from resp_kv.shell.storage.old_dump import OldDumps
 from resp_kv.shell.storage.options import engine_options, within_bound
-from resp_kv.shell.storage.walker import Walker
-from resp_kv.shell.eviction.service import EvictionService
-from resp_kv.eviction.alone import LocalEviction
 from resp_kv.shell.storage.reclaimer import Reclaimer
 from resp_kv.shell.storage.scrub import Scrub
 from resp_kv.shell.storage.store import EngineStore
 from resp_kv.shell.storage.summaries import Summaries
+from resp_kv.shell.storage.walker import Walker
 from resp_kv.shell.tls import Tls
 
 log = logging.getLogger("resp_kv.server")

@@ -227,6 +227,8 @@ def complaints_about(address, info):
     yield from complaints_about_damage(address, info)
     if info["step_error"]:
         yield f"{address} cannot flush or compact: {info['step_error']}"
+    if info.get("eviction_warning"):
+        yield f"{address} has a problem with its cache: {info['eviction_warning']}"
     total, free = int(info["disk_total_bytes"]), int(info["disk_free_bytes"])
     if free < (1 - DISK_FULL) * total and info.get("disk_full") != "1":
         yield f"{address} has {size(free)} of its disk left: add nodes, or a larger disk"

@@ -14,6 +14,7 @@ from resp_kv.eviction.evictor import NO_DATABASES
 from resp_kv.eviction.shares import FLOOR, TOMBSTONES_MAX, Contents
 from resp_kv.eviction.throttle import THIS_NODE
 from resp_kv.printable import size
+from resp_kv.shell.dead_data.sample import log_bytes
 from resp_kv.shell.eviction.space_recovery import SpaceRecovery
 from resp_kv.shell.eviction.usage import BOUND_PER_SUMMARIES_BYTE, Usage
 
@@ -23,10 +24,13 @@ ROOM_PER_COMMAND_BYTE = 3          # a write is in the log, in the reserve and i
 # Shares of the bound:
 STEP = 1 / 32                      # of the log between two estimates
 REWRITE_ROOM, REWRITE_DEAD = 0.06, 0.03            # tables are rewritten with less room, and more dead data
-SLOW_ROOM = 0.05
+MARGIN_MAX = 0.06
+SLOW_ROOM = 0.05                   # with less room, writers are slowed
 PROVE_AWAITING, WARN_AWAITING = 0.02, 0.1
 CROWDED_CACHES = 1 / 8             # that may be written where the other databases take all
 STEP_BYTES_MAX = 64 << 20
+FLUSHED_LOGS = 4                   # a longer log is from before the bound, and is being flushed
+OVERDRAFT_MS = 10_000              # after which its margin is halved
 STALLED_ESTIMATE_MS, STALLED_MS, GIVEN_UP_MS = 500, 10_000, 30_000     # without any room
 
 REFUSAL = "OOM command not allowed when used disk > 'eviction-disk-bytes': {}. Reads and deletes go on"
@@ -45,8 +49,9 @@ class EvictionService:
         self.is_estimating = False
         self.is_outdated = True                    # by something else than the writes of clients
         self.estimated_ms = self.estimated_position = 0
-        self.unsampled = self.sampled = (0, 0)     # (freed, spent) bytes before the next estimate, and the last
+        self.unsampled = self.sampled = (0, 0)     # (freed, spent) bytes at the next estimate, and the last
         self.position = self.written_ms = 0        # of the log, and when it last grew
+        self.granted_bytes = self.overdraft_bytes = self.overdrawn_ms = 0
         self.had_room_ms = self.node.monotonic_ms
         self.timer: Any = None
         self.quota.on_waiter = self.hurry
@@ -64,6 +69,7 @@ class EvictionService:
         self.server.summaries.limit(self.bound_bytes // BOUND_PER_SUMMARIES_BYTE)
         self.had_room_ms = self.node.monotonic_ms
         self.evictor.goal_bytes = 0
+        self.position = self.engine.written_position
         self.note_change()
 
     def note_change(self) -> None:
@@ -95,7 +101,7 @@ class EvictionService:
             self.look_in(BUSY_LOOK_MS if now_ms < self.written_ms + BUSY_MS else IDLE_LOOK_MS)
 
     def keep_bound(self, now_ms: int) -> None:
-        room_bytes = self.bound_bytes - self.usage.peak_bytes()
+        room_bytes = self.bound_bytes - self.usage.peak_bytes() - self.margin_bytes(now_ms)
         is_near = self.usage.stored_bytes() >= FLOOR * self.bound_bytes or (
             room_bytes < REWRITE_ROOM * self.bound_bytes)
         self.follow_estimates()
@@ -105,6 +111,7 @@ class EvictionService:
             self.server.space.note_shortage()
             self.estimator.is_needed = True
             self.estimate_if_due(now_ms)
+            self.recovery.split_tables()
             self.recover_space(room_bytes)
 
     # -- what is stored -----------------------------------------------------------------------
@@ -117,6 +124,8 @@ class EvictionService:
         is_evicting = self.evictor.freed_bytes < self.evictor.goal_bytes or self.evictor.runs
         has_grown = self.engine.written_position - self.estimated_position >= self.step_bytes
         is_stalled = now_ms >= max(self.had_room_ms, self.estimated_ms) + STALLED_ESTIMATE_MS
+        if log_bytes(self.engine) > FLUSHED_LOGS * self.engine.options.log_bytes_max:
+            return                                 # an estimate takes all of a sealed memtable for live
         if not self.is_estimating and (has_grown or is_stalled or (self.is_outdated and not is_evicting)):
             self.is_estimating, self.is_outdated = True, False
             self.estimated_position = self.engine.written_position
@@ -162,11 +171,19 @@ class EvictionService:
         if can_prove and contents.awaiting >= PROVE_AWAITING * whole_bytes:
             self.recovery.prove_deletes()
         is_last_resort = self.node.monotonic_ms >= self.had_room_ms + STALLED_ESTIMATE_MS and not is_crowded
-        is_worthwhile = dead_bytes >= max(REWRITE_DEAD * whole_bytes, 2*room_bytes)
+        is_worthwhile = dead_bytes >= max(REWRITE_DEAD * whole_bytes, 2 * room_bytes)
         if room_bytes < REWRITE_ROOM * bound_bytes and (is_last_resort or is_worthwhile):
             self.recovery.rewrite_tables(is_urgent=not (is_crowded or self.hindrance()))
 
     # -- what comes in ------------------------------------------------------------------------
+
+    def margin_bytes(self, now_ms: int) -> int:
+        """Return the room that is kept for writes beyond the grants. A large command passes with any grant,
+        and a script may store more than it has sent."""
+        excess_bytes = self.engine.written_position - self.position - self.granted_bytes
+        if excess_bytes >= self.overdraft_bytes or now_ms >= self.overdrawn_ms + OVERDRAFT_MS:
+            self.overdraft_bytes, self.overdrawn_ms = max(excess_bytes, self.overdraft_bytes // 2), now_ms
+        return min(2 * self.overdraft_bytes, int(MARGIN_MAX * self.bound_bytes))
 
     def grant(self, room_bytes: int, now_ms: int) -> None:
         """Beside databases that take the entire bound, writers only must not outrun the evictor."""
@@ -178,7 +195,9 @@ class EvictionService:
         if self.engine.written_position != self.position or self.quota.has_waiters:
             self.position, self.written_ms = self.engine.written_position, now_ms
         hindrance = self.hindrance() if room_bytes <= 0 else ""
-        self.eviction.grant(granted_bytes(room_bytes, self.bound_bytes), hindrance and REFUSAL.format(hindrance),
+        refusal = hindrance and REFUSAL.format(hindrance)
+        self.granted_bytes = grant_for(room_bytes, self.bound_bytes)
+        self.eviction.grant(self.granted_bytes, refusal,
                             is_urgent=room_bytes <= 0 or now_ms < self.written_ms + BUSY_MS)
 
     def hindrance(self) -> str:
@@ -213,12 +232,12 @@ class EvictionService:
 
     def about_tombstones(self) -> str:
         absent = " and ".join(self.estimator.latest().absent_nodes)
-        return (f"tombstones for the absent {absent} take {self.estimator.contents.awaiting / self.bound_bytes:.0%}"
-                f" of eviction-disk-bytes. The cache shrinks for them and eviction stops at {TOMBSTONES_MAX:.0%}. "
-                "Start or remove what is absent")
+        share = self.estimator.contents.awaiting / self.bound_bytes
+        return (f"tombstones for the absent {absent} take {share:.0%} of eviction-disk-bytes. The cache "
+                f"shrinks for them and eviction stops at {TOMBSTONES_MAX:.0%}. Start or remove what is absent")
 
 
-def granted_bytes(room_bytes: int, bound_bytes: int) -> int:
+def grant_for(room_bytes: int, bound_bytes: int) -> int:
     """The last of the room is granted ever more slowly, so that writers slow down and do not stop."""
     if room_bytes <= 0:
         return 0

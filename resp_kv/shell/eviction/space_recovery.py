@@ -12,6 +12,8 @@ from resp_kv.shell.dead_data.proof import OneRoundEach
 from resp_kv.shell.storage.reclaimer import Pass
 
 GARBAGE_SHARE, GARBAGE_SHARE_MIN = 0.25, 0.02      # of a table that is worth a rewrite
+SHARE_RISE, SHARE_FALL = 1.5, 0.7                  # after a pass that has replaced a table, or none
+OVERSIZE = 6                       # times the size of new tables
 REST_S = 0.02
 FRUITLESS_REST, UNHURRIED_REST = 2, 10             # times as long as a pass took
 PROOF_LOOK_S, PROOF_PERIOD_S = 0.02, 2.0
@@ -24,11 +26,22 @@ class SpaceRecovery:
         self.server, self.on_progress = server, on_progress
         self.garbage_share = GARBAGE_SHARE
         self.is_rewriting = self.is_proving = False
+        self.unsplit_bytes = 0             # of the largest table that a split has left
 
     def rewrite_tables(self, *, is_urgent: bool) -> None:
         if not self.is_rewriting:
             self.is_rewriting = True
             self.server.start(self.rewrite(is_urgent))
+
+    def split_tables(self) -> None:
+        """Rewrite the tables from before the bound, since the reserve is as large as the largest one.
+        A table of level 0 would stay in one piece, and goes down by itself."""
+        engine = self.server.engine
+        bytes_max = max(OVERSIZE * engine.options.table_bytes_max, 2 * self.unsplit_bytes)
+        if not self.is_rewriting and self.server.space.largest_table_bytes > bytes_max and (
+                engine.version.level_bytes(0) <= engine.options.level0_bytes_max):
+            self.is_rewriting = True
+            self.server.start(self.split(bytes_max))
 
     def prove_deletes(self) -> None:
         if not self.is_proving:
@@ -43,10 +56,29 @@ class SpaceRecovery:
             work = Pass(self.garbage_share if is_urgent else GARBAGE_SHARE, is_brief=True)
             has_replaced = await self.server.reclaimer.reclaim_all(work)
             background.lacks_room = False
-            self.garbage_share = min(GARBAGE_SHARE, max(GARBAGE_SHARE_MIN, work.share * (1.5 if has_replaced else 0.7)))
+            share = work.share * (SHARE_RISE if has_replaced else SHARE_FALL)
+            self.garbage_share = min(GARBAGE_SHARE, max(GARBAGE_SHARE_MIN, share))
             if not is_urgent or not has_replaced:
                 rest = FRUITLESS_REST if is_urgent else UNHURRIED_REST
                 await asyncio.sleep(max(REST_S, rest * (self.server.loop.time() - began_s)))
+        finally:
+            self.is_rewriting = False
+        self.on_progress()
+
+    async def split(self, bytes_max: int) -> None:
+        engine, reclaimer = self.server.engine, self.server.reclaimer
+
+        def tables_left() -> list[Any]:
+            return [table for table in engine.version.tables() if table.number in numbers]
+
+        try:
+            async with reclaimer.surveying:
+                before = {table.number: table.file_bytes for table in engine.version.tables()}
+                numbers = {number for number, size in before.items() if size > bytes_max}
+                engine.schedule.note_wasteful(numbers)
+                await reclaimer.wait_for_steps(lambda: not tables_left())
+            self.unsplit_bytes = max((table.file_bytes for table in engine.version.tables()
+                                      if table.number in numbers or table.number not in before), default=0)
         finally:
             self.is_rewriting = False
         self.on_progress()

@@ -286,7 +286,8 @@ class DiskSpace:
         more than it needs."""
         self.store.was_full, self.full_s = True, self.loop.time()
         if not (self.store.is_full or self.disk.kept_bytes):
-            self.reserve.release(SHRINK_BYTES_MAX, self.wanted_bytes() + int(self.engine.options.log_bytes_max))
+            kept_bytes = self.wanted_bytes() + int(self.engine.options.log_bytes_max)
+            self.reserve.release(SHRINK_BYTES_MAX, kept_bytes)
 
     def remedy(self) -> str:
         copies = [path for path in (os.path.join(self.engine.path, name) for name in (CHECKPOINT, KEPT_LOG))

@@ -25,7 +25,7 @@ SMALL_TABLE_BYTES, DISK_PER_SMALL_TABLE = 8 << 20, 8       # on a tiny disk, so 
 DISK_PER_LOG_STEP = 64
 # Within a bound, what the log and a merge take is lost to the data.
 BOUND_PER_LOG, BOUND_PER_LOG_STEP, BOUND_PER_TABLE, BOUND_PER_LEVEL1 = 64, 256, 96, 24
-BOUNDED_OVERLAP_TABLES = 5
+BOUND_PER_LEVEL0, BOUNDED_OVERLAP_TABLES = 16, 5
 READAHEAD = Cap(Options.compaction_readahead_bytes, 2048, 64 * KIB)       # of each input of a compaction
 SCAN_READAHEAD = READAHEAD._replace(default=Options.scan_readahead_bytes)
 
@@ -56,8 +56,8 @@ def memory_options(config, table_bytes_max):
 
 
 def within_bound(options: Options, bound_bytes: int, table_bytes: int = 0) -> Options:
-    """Return the options for a folder with a bound, unless that is 0. They grow with tables that have outgrown
-    it, or there would be too many files."""
+    """Return the options for a folder with a bound, unless that is 0. They grow with tables that have
+    outgrown it, or there would be too many files."""
     if not bound_bytes:
         return options
     scale = bound_bytes << (table_bytes // bound_bytes // 2).bit_length()
@@ -67,4 +67,4 @@ def within_bound(options: Options, bound_bytes: int, table_bytes: int = 0) -> Op
         table_bytes_max=min(options.table_bytes_max, scale // BOUND_PER_TABLE),
         level_bytes_base=min(options.level_bytes_base, scale // BOUND_PER_LEVEL1),
         level1_bytes_max=min(options.level1_bytes_max, scale // BOUND_PER_LEVEL1),
-        overlap_tables_max=BOUNDED_OVERLAP_TABLES)
+        level0_bytes_max=scale // BOUND_PER_LEVEL0, overlap_tables_max=BOUNDED_OVERLAP_TABLES)

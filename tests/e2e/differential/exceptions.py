@@ -108,7 +108,7 @@ NOT_GENERATED = {
         "kv.replace kv.replication kv.ring kv.scrub kv.topology kv.weight kv.where "
         "readonly "
         "readwrite wait waitaof",
-    "It shows or changes what only we store.": "kv.conflicts kv.hpurge kv.versions",
+    "It shows or changes what only we store.": "kv.conflicts kv.evict kv.hpurge kv.versions",
     "It is not supported, or only in part.":
         "debug failover pfdebug pfselftest psync replconf replicaof slaveof sync",
     "It needs a second server (test_migrate.py), or a second client.":

@@ -63,8 +63,8 @@ def fill(nodes, make, total_bytes, database=0, until=lambda: False):
                 sock.sendall(text)
                 number += batch
                 total_bytes -= len(text)
-            errors = [line for reader in readers for _ in range(batch) if (line := reader.readline())[0] == 45]
-            if errors:
+            replies = [reader.readline() for reader in readers for _ in range(batch)]
+            if errors := [reply for reply in replies if reply[:1] not in (b"+", b":")]:
                 return range(first, number), errors[0].decode()
         return range(first, number), None
 

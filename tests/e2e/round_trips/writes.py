@@ -22,6 +22,7 @@ KEY_SETS, CALLS_PER_KEY_SET = 100, 15
 EXCUSED = {
     "pfdebug": b"-ERR PFDEBUG is not supported",
     "kv.hpurge": b":",                     # it frees only fields that have expired, which no command shows
+    "kv.evict": b":",                      # it needs the stamp of a version; tests/e2e/eviction/ has those
 }
 EXCUSED_ON_CLUSTERS = {"swapdb": b"-ERR SWAPDB is not allowed in cluster mode"}
 

@@ -96,7 +96,7 @@ JSON.ARRPOP @json a; JSON.ARRTRIM @json a 0 0
 """
 # These look at their keys, and then find nothing to change.
 UNCHANGING = """
-SETNX @string 1; DEL @new; KV.HPURGE @hash; MIGRATE 127.0.0.1 1 @new 0 10
+SETNX @string 1; DEL @new; KV.HPURGE @hash; KV.EVICT @string 0; MIGRATE 127.0.0.1 1 @new 0 10
 """
 # KV.WHERE asks each replica for its own version, and shows which have answered. PFDEBUG is not supported.
 WITHOUT_A_LEVEL = {"kv.where", "pfdebug"}

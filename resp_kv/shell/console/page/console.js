@@ -2,6 +2,7 @@
 
 import { ask, fieldsOf, refusal, request } from "./asking.js";
 import { lookAtDeadData } from "./dead_data.js";
+import { lookAtEviction } from "./eviction.js";
 import { lookAtHotKeys } from "./hot.js";
 import { lookAtKey } from "./key.js";
 import { age, at, counted, drawn, duration, figure, fill, made, printable, size, timeUnit, whole, write } from "./showing.js";
@@ -361,5 +362,6 @@ forEver(lookAtNodes, 2 * SECOND);
 forEver(lookAtHotKeys, 2 * SECOND);
 forEver(lookAtLoad, 2 * SECOND);
 forEver(lookAtDeadData, 5 * SECOND);
+forEver(lookAtEviction, 5 * SECOND);
 forEver(lookAtTheRest, 5 * SECOND);
 forEver(lookAtSlowCommands, 5 * SECOND);

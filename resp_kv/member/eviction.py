@@ -184,10 +184,9 @@ class SharedEviction(LocalEviction, PeerProtocol):
 
 
 def hand_over(then: Callable[[list[int] | None], None], reply: bytes | None, _error: object) -> None:
-    if reply is None or not reply.startswith(b"*"):
-        then(None)
-    else:
-        then([int(element[1:]) if element.startswith(b":") else 0 for element in elements_of(reply)])
+    elements = elements_of(reply) if reply is not None and reply.startswith(b"*") else []
+    has_failed = not elements or not all(element.startswith(b":") for element in elements)
+    then(None if has_failed else [int(element[1:]) for element in elements])
 
 
 def by_majority(votes: list[bytes]) -> bytes:

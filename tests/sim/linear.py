@@ -31,12 +31,13 @@ def steps_of(key):
 
 
 def is_linearizable(steps):
-    """`steps` in the order of their calls, on a key that begins as b"". Only that value is written twice."""
+    """`steps` in the order of their calls, on a key that begins as b"". Only that value is written twice.
+    A step may have read one of a frozenset of values. Of any two such sets, one contains the other."""
     steps = without_unseen_values(steps)
     known = sum([1 << i for i, step in enumerate(steps) if step[1] is not None])
     readers = defaultdict(int)
     for i, (_, _, _, read) in enumerate(steps):
-        if read not in (None, b"", ANY_VALUE):
+        if read not in (None, b"", ANY_VALUE) and type(read) is not frozenset:
             readers[read] |= 1 << i
     todo, seen = [(0, b"")], set()
     while todo:
@@ -63,7 +64,7 @@ def next_steps(steps, done, value):
             possible.append(i)
             first_us = min(first_us, answered or inf)
     chosen = {}
-    for i in sorted(possible, key=lambda i: steps[i][1] or inf):
+    for i in sorted(possible, key=lambda i: (steps[i][1] or inf, len(choices_of(steps[i][3])))):
         _, answered, written, read = steps[i]
         if read is not None and not is_read(read, value):
             continue
@@ -71,16 +72,21 @@ def next_steps(steps, done, value):
             return [i]
         if answered is not None or (
                 written != value and any(is_read(steps[other][3], written) for other in possible)):
-            chosen.setdefault((written, read), i)
+            is_open_set = answered is None and type(read) is frozenset
+            chosen.setdefault((written, frozenset if is_open_set else read), i)
     return reversed(chosen.values())
 
 
 def is_read(read, value):
-    return value != b"" if read is ANY_VALUE else read == value
+    return value != b"" if read is ANY_VALUE else value in choices_of(read)
+
+
+def choices_of(read):
+    return read if type(read) is frozenset else (read,)
 
 
 def without_unseen_values(steps):
     """The values that nobody has seen are all the same to the other steps."""
-    shown = {step[3] for step in steps} | {None, b""}
+    shown = {value for step in steps for value in choices_of(step[3])} | {None, b""}
     return [(called, answered, written if written in shown else ANY_VALUE, read)
             for called, answered, written, read in steps]

@@ -26,6 +26,7 @@
     centres   the same in several data centres: see failover/centres.py
     bystanders   blocked clients get each element once while another node fails (waiting/bystanders.py)
     local-pushes   clients wait at QUORUM for what others push at LOCAL_QUORUM (waiting/local_pushes.py)
+    cache     all nodes evict from one database, beside banks in the other: see cache/
     markers   expired strings shrink while a node is absent, or clocks are wrong: see markers/
     clocks    system clocks are stepped together or alone, and machines are suspended: see clocks/
     masters   Sentinels, the slots of a returned node and write pressure, under faults: see masters/
@@ -76,6 +77,7 @@
 from functools import partial
 
 from tests.sim.across.scenario import across
+from tests.sim.cache.world import cache
 from tests.sim.changes import draw_changes
 from tests.sim.clock import stream
 from tests.sim.clocks.scenario import clocks
@@ -486,6 +488,7 @@ SCENARIOS["contended"] = contended
 SCENARIOS["linear"] = linear
 SCENARIOS["local-pushes"] = local_pushes
 SCENARIOS["across"] = across
+SCENARIOS["cache"] = cache
 SCENARIOS["markers"] = markers
 SCENARIOS["clocks"] = clocks
 SCENARIOS["mixed"] = partial(mixed, draw_options)

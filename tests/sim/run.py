@@ -23,6 +23,7 @@ from multiprocessing import get_context
 from cluster.placement.cluster_version import NEWEST
 from tests.sim.across.world import AcrossWorld
 from tests.sim.bound import Hang
+from tests.sim.cache.world import CacheWorld
 from tests.sim.checkers import Violation
 from tests.sim.clocks.world import ClockWorld
 from tests.sim.disks.world import BankDiskWorld, WholeDiskWorld
@@ -57,7 +58,8 @@ WORLDS = {"waiting": WaitingWorld, "transactions": BankWorld, "failover": Failov
           "subscriptions": SubscriptionWorld, "markers": MarkerWorld, "clocks": ClockWorld,
           "whole-rot": WholeWorld, "bystanders": BystanderWorld, "whole-disk": WholeDiskWorld,
           "bank-disk": BankDiskWorld, "watches": WatchWorld, "messages": MessageWorld,
-          "revoked": RevokedWorld, "local-pushes": LocalPushWorld, "across": AcrossWorld}
+          "revoked": RevokedWorld, "local-pushes": LocalPushWorld, "across": AcrossWorld,
+          "cache": CacheWorld}
 AROUND_MS = 400
 TASKS_A_PROCESS = 64            # of eight seeds; now and then a crashed node is still not freed
 # Hash trees are megabytes of zeros that a run hardly touches. Left to itself glibc clears them byte by byte.

@@ -41,7 +41,8 @@ class Operation:
     is_leaderless: bool = False            # a plain read that is promised only what was acknowledged
     token: int | None = None               # of a lock: its own number to acquire, another one to release
     holder: int | None = None              # the token that it found in the lock
-    is_cut_off: bool = False               # its outcome is unknown, but no later command may precede it
+    is_cut_off: bool = False               # its outcome is unknown, but no later logged command precedes it
+    is_plain_read: bool = False            # it is linearizable, but no command of the log
     text: str = ""
 
     @property
@@ -72,7 +73,9 @@ def check_serializable(operations, journals):
     for operation in effective:
         for account in operation.reads:
             place_read(order, operation, account, writers[account])
-    add_real_time(order, [operation for operation in effective if not operation.is_leaderless])
+    ordered = [operation for operation in effective if not operation.is_leaderless]
+    add_real_time(order, ordered, "done_us")
+    add_real_time(order, [operation for operation in ordered if not operation.is_plain_read], "ordered_us")
     try:
         order.prepare()
     except CycleError as error:
@@ -136,15 +139,16 @@ def place_read(order, operation, account, writers):
             order.add(unseen[0], operation)
 
 
-def add_real_time(order, operations):
-    """A chain of the moments of all replies keeps the number of edges linear."""
-    moments = sorted({operation.ordered_us for operation in operations})
+def add_real_time(order, operations, end):
+    """Put each operation behind those whose attribute `end` lies before its start. A chain of these moments
+    keeps the number of edges linear."""
+    moments = sorted({getattr(operation, end) for operation in operations})
     for earlier, later in pairwise(moments):
-        order.add(later, earlier)
+        order.add((end, later), (end, earlier))
     for operation in operations:
-        order.add(operation.ordered_us, operation)
+        order.add((end, getattr(operation, end)), operation)
         if count := bisect_left(moments, operation.start_us):
-            order.add(operation, moments[count - 1])
+            order.add(operation, (end, moments[count - 1]))
 
 
 def check_lock(operations):

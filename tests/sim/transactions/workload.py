@@ -64,7 +64,8 @@ class Workload:
         call.add(operation, call.bank.append(operation, self.random.choice(("n", "n", "s0", "l"))))
 
     def read(self, call):
-        operation = call.new_operation(is_leaderless=not call.bank.has_one_order)
+        operation = call.new_operation(is_leaderless=not call.bank.has_one_order,
+                                       is_plain_read=call.bank.database != WHOLE and call.bank.level != "SERIAL")
         call.add(operation, call.bank.read(operation, self.random.choice((*ACCOUNTS, "n"))))
 
     def lock(self, call):

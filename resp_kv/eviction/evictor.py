@@ -92,17 +92,13 @@ class Evictor:
             self.has_found_keys, self.is_barren, self.resumes_ms = True, False, 0
 
     def follow_config(self) -> None:
-        """Keep a filter of the right size while eviction is on, and none otherwise. A lower bound keeps the
-        filter, since that is when its reads are needed."""
+        """Keep a filter while eviction is on, and none otherwise."""
         config = self.node.config
-        memory_bytes = config.sizing.limit_bytes // MEMORY_PER_FILTER_BYTE
-        bytes_max = min(FILTER_BYTES_MAX, memory_bytes or FILTER_BYTES_MAX)
-        wanted_bytes = min(bytes_max, config.eviction_bytes // BOUND_PER_FILTER_BYTE)
-        if not wanted_bytes:
-            self.recent_reads = None
-        elif self.recent_reads is None or not wanted_bytes // 2 < self.recent_reads.size_bytes <= bytes_max:
-            self.recent_reads = RecentReads(wanted_bytes)
+        bytes_max = min(FILTER_BYTES_MAX, config.eviction_bytes // BOUND_PER_FILTER_BYTE,
+                        config.sizing.limit_bytes // MEMORY_PER_FILTER_BYTE or FILTER_BYTES_MAX)
+        self.recent_reads = (self.recent_reads or RecentReads(bytes_max)) if bytes_max else None
         if self.recent_reads is not None:
+            self.recent_reads.bytes_max = bytes_max
             self.recent_reads.use_databases(configured_modes(self.node))
         self.shared.store.recent_reads = self.recent_reads
 

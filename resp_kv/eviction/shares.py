@@ -4,12 +4,14 @@
     0                                            TARGET                                           bound
 
 Tombstones that wait for a repair round go within seconds. So they do not push live data below FLOOR, and
-writers wait instead. Those for an absent node stay, and the caches shrink to make room for them.
+writers wait instead. Those for an absent node stay, and the caches shrink to make room for them. So it is
+with a *backlog* of them after its return, when repair copies data that no grant has counted.
 """
 
 from dataclasses import dataclass
 
 TARGET, FLOOR = 0.70, 0.62
+BACKLOG, KEPT_BESIDE_BACKLOG = 0.3, 0.76
 TOMBSTONES_MAX = 0.5               # then nothing more is evicted
 
 
@@ -26,13 +28,19 @@ class Contents:
 
     def excess_bytes(self, bound_bytes: int, *, expects_repair: bool) -> int:
         """Return how much of the caches has to go."""
-        if self.has_too_many_tombstones(bound_bytes) and not expects_repair:
+        if self.has_too_many_tombstones(bound_bytes):
             return 0
         live = self.caches + self.others
         excess = live + self.awaiting + self.hints - TARGET * bound_bytes
-        if expects_repair:
+        if expects_repair and self.awaiting < BACKLOG * bound_bytes:
             excess = min(excess, live - FLOOR * bound_bytes)
         return int(max(0, min(self.caches, excess)))
+
+    def room_beside_backlog(self, bound_bytes: int) -> int:
+        """Return how much more may be kept. The rest of the bound is for a replica that catches up."""
+        if self.awaiting < BACKLOG * bound_bytes:
+            return bound_bytes
+        return int(KEPT_BESIDE_BACKLOG * bound_bytes) - self.caches - self.others - self.awaiting
 
     def has_too_many_tombstones(self, bound_bytes: int) -> bool:
         return self.awaiting >= TOMBSTONES_MAX * bound_bytes

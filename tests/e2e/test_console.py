@@ -254,6 +254,19 @@ def test_the_page_names_a_bad_disk(browser, make_node):
 
 
 @pytest.mark.long
+def test_the_page_shows_the_cache(browser, make_page):
+    node, console = make_page("--eviction-databases", "0", "--eviction-disk-bytes", "64mb")
+    client = node.client()
+    client.set("key", "value")
+    with browser.new_page() as page:
+        page.goto(console.url)
+        page.get_by_text("allkeys-lru").wait_for()
+        client.mget("key", "key", "key", "missing")
+        page.locator("#eviction").get_by_text("75.0 %").wait_for()
+        assert page.locator("#eviction td").all_inner_texts()[3::4] == ["67 MB", "0"]
+
+
+@pytest.mark.long
 def test_the_page_shows_dead_data(browser, make_page):
     node, console = make_page()
     client = node.client()

@@ -347,7 +347,7 @@ def has_it(machine, stored, operation):
         return True
     if machine.node is None:
         return False
-    if operation.kind == "FLUSH" and any(sweep[1:] >= operation.dot for sweep in machine.node.replica.sweeps()):
+    if operation.kind == "FLUSH" and any(one[1:] >= operation.dot for one in machine.node.replica.sweeps()):
         return True                        # a later write of the key need not name the sweep
     state = state_of(machine.node.record(stored))
     return state.covers(*operation.dot) and all(

@@ -187,6 +187,7 @@ class EvictionService:
 
     def grant(self, room_bytes: int, now_ms: int) -> None:
         """Beside databases that take the entire bound, writers only must not outrun the evictor."""
+        room_bytes = min(room_bytes, self.contents.room_beside_backlog(self.bound_bytes))
         if self.contents.is_crowded(self.bound_bytes):
             spent_bytes = self.quota.spent_bytes - self.sampled[1]
             room_bytes = int(CROWDED_CACHES * self.bound_bytes) - self.contents.caches - spent_bytes
@@ -234,7 +235,8 @@ class EvictionService:
         absent = " and ".join(self.estimator.latest().absent_nodes)
         share = self.estimator.contents.awaiting / self.bound_bytes
         return (f"tombstones for the absent {absent} take {share:.0%} of eviction-disk-bytes. The cache "
-                f"shrinks for them and eviction stops at {TOMBSTONES_MAX:.0%}. Start or remove what is absent")
+                f"shrinks for them and eviction stops at {TOMBSTONES_MAX:.0%}. "
+                "Start or remove what is absent")
 
 
 def grant_for(room_bytes: int, bound_bytes: int) -> int:

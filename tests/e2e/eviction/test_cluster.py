@@ -6,7 +6,16 @@ from typer.testing import CliRunner
 from resp_kv.cli.app import app
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.conftest import PATIENT
-from tests.e2e.eviction.cache import BOUND, MIB, evicting, fill, hashes, key_count, strings, watching
+from tests.e2e.eviction.cache import (
+    BOUND,
+    MIB,
+    evicting,
+    fill,
+    hashes,
+    key_count,
+    strings,
+    watching,
+)
 from tests.e2e.server import eventually
 
 LONG = pytest.mark.long

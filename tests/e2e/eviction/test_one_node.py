@@ -80,7 +80,8 @@ def test_what_clients_see(make_node):
     assert policies == ["allkeys-lru", "noeviction"]
     with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics") as page:
         metrics = dict(re.findall(r"^resp_kv_(\w+) (.*)$", page.read().decode(), re.MULTILINE))
-    assert float(metrics["eviction_bound_bytes"]) == BOUND and float(metrics["keys_evicted_total"]) == len(heard)
+    assert float(metrics["eviction_bound_bytes"]) == BOUND
+    assert float(metrics["keys_evicted_total"]) == len(heard)
     with pytest.raises(redis.ResponseError, match="eviction-databases"):
         client.swapdb(0, 1)
     assert client.swapdb(1, 2)
@@ -134,7 +135,8 @@ def test_a_checkpoint_and_the_kept_log_do_not_empty_the_cache(make_node):
 
 
 def test_old_and_wrong_directives_delete_nothing(make_node):
-    node = make_node("--maxmemory", "200mb", "--maxmemory-policy", "allkeys-lru", "--eviction-disk-bytes", "64mb")
+    node = make_node("--maxmemory", "200mb", "--maxmemory-policy", "allkeys-lru",
+                     "--eviction-disk-bytes", "64mb")
     written, error = fill([node], strings(10_000), 1.1 * BOUND)
     assert error is None and key_count(node) == len(written)
     assert "set eviction-databases, eviction-disk-bytes and eviction-policy" in node.log

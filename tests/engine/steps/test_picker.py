@@ -257,3 +257,9 @@ def test_the_levels_above_the_lowest_hold_a_small_share_and_settle(total_mb):
     assert not over and sum(upper) <= lowest / 3
     assert options.level_bytes_base <= upper[0] <= options.level1_bytes_max
     assert all(below <= 10.01 * above for above, below in pairwise([*upper, lowest]))
+
+
+def test_a_level_0_beyond_its_limit_goes_down_however_few_tables_it_has():
+    version = version_of([table(2, file_bytes=500)], [table(1)])
+    assert choose(version, replace(OPTIONS, level0_bytes_max=500)) is None
+    assert choose(version, replace(OPTIONS, level0_bytes_max=499)).numbers == {1, 2}

@@ -47,7 +47,7 @@ class Register:
 
     def check(self):
         steps = [step for step in self.steps if step.answered_us is not None or step.written is not None]
-        if not is_linearizable([(step.called_us, step.answered_us, step.written, step.read) for step in steps]):
+        if not is_linearizable([(one.called_us, one.answered_us, one.written, one.read) for one in steps]):
             raise Anomaly(f"no order explains the cached key {self.key}", *steps)
 
 
@@ -63,7 +63,8 @@ class CacheClient:
         if after != self.count or self.world.faults.healed:
             return
         self.count += 1
-        registers = self.random.sample(list(self.world.registers.values()), self.random.choice((1, 1, 1, 1, 3)))
+        count = self.random.choice((1, 1, 1, 1, 3))
+        registers = self.random.sample(list(self.world.registers.values()), count)
         if len(registers) == 1 and self.random.random() < 0.45:
             self.read(*registers)
         else:
@@ -94,7 +95,8 @@ class CacheClient:
     def answered(self, connection, count, steps, reply):
         replies = [*connection.replies, *(reply if isinstance(reply, list) else ())]
         errors = [str(one) for one in replies if isinstance(one, ReplyError)]
-        if errors and (self.world.options.layout == "calm" or not errors[0].startswith(self.world.expected_errors)):
+        expected = () if self.world.options.layout == "calm" else self.world.expected_errors
+        if errors and not errors[0].startswith(expected):
             raise Anomaly(f"a command of the cache fails: {errors[0]}")
         for register, step in () if errors else steps:
             step.answered_us = self.world.loop.now_us

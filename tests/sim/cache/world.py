@@ -4,9 +4,10 @@ The layouts and faults are those of `transactions`. Its banks are in the other d
 finds any key that they lose. In every third run one node's directives give up that database as well.
 
 Each key of the cache is a register: a string, or a hash whose fields all have one value. Clients write and
-read them, also several in one transaction, which in database 0 spans slots. An eviction is a step that deletes
-only a value that was sent before its walk. Each key's history must be linearizable, up to the last reads after
-repair and compaction. So no newer write goes, no part of a hash stays, and no evicted value returns.
+read them, also several in one transaction, which in database 0 spans slots. An eviction is a step that
+deletes only a value that was sent before its walk. Each key's history must be linearizable, up to the last
+reads after repair and compaction. So no newer write goes, no part of a hash stays, and no evicted value
+returns.
 
 The canaries:
 
@@ -33,7 +34,8 @@ STRINGS, HASHES, CLIENTS = 6, 3, 3
 CANARIES = {
     "": nullcontext,
     "blind": partial(patch.object, command, "is_unchanged", lambda *_: True),
-    "outvoted": partial(patch.object, protocol, "by_majority", lambda votes: bytes(map(max, bytes(256), *votes)))}
+    "outvoted": partial(patch.object, protocol, "by_majority",
+                        lambda votes: bytes(map(max, bytes(256), *votes)))}
 
 
 def cache(seed, layout=None):

@@ -64,8 +64,8 @@ class Workload:
         call.add(operation, call.bank.append(operation, self.random.choice(("n", "n", "s0", "l"))))
 
     def read(self, call):
-        operation = call.new_operation(is_leaderless=not call.bank.has_one_order,
-                                       is_plain_read=call.bank.database != WHOLE and call.bank.level != "SERIAL")
+        is_plain = call.bank.database != WHOLE and call.bank.level != "SERIAL"
+        operation = call.new_operation(is_leaderless=not call.bank.has_one_order, is_plain_read=is_plain)
         call.add(operation, call.bank.read(operation, self.random.choice((*ACCOUNTS, "n"))))
 
     def lock(self, call):

@@ -36,7 +36,7 @@ def write(server: Server, numbers: Iterator[int], keys: int, value_bytes: int, p
                 if (replies := reader.read(5 * pipeline)) != b"+OK\r\n" * pipeline:
                     raise RuntimeError(f"{server.name} has answered {replies + reader.readline()!r}")
     server.settle()
-    return (server.cpu_seconds() - began_s) / (turns * CLIENTS * pipeline) * 1e6
+    return float((server.cpu_seconds() - began_s) / (turns * CLIENTS * pipeline) * 1e6)
 
 
 def report_writes(options: Namespace) -> None:

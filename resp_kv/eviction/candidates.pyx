@@ -3,7 +3,7 @@
 Stored keys lie in the order of their hashes, so neighbours are a random sample. The lowest score goes first:
 
     least recently used   rank of its last read (2 bits) | stamp of its last write (62 bits)
-    nearest deadline      deadline in ms (48 bits)       | 16 bits of its hash, which break ties
+    nearest deadline      deadline in ms (48 bits)       | 16 mixed bits of the stamp, which break ties
 """
 
 from cluster.placement.keys cimport DATABASE_AT, PREFIX_BYTES
@@ -11,12 +11,12 @@ from cluster.storage.store cimport Walk
 from cluster.versions.expiry cimport deadline_or_never, has_passed
 from cluster.versions.fields cimport Input, take_byte, take_number
 from cluster.versions.head cimport is_head, is_spread, read_head
+from cluster.versions.parcels cimport Buffer, reserve
 from cluster.versions.row cimport Row, is_held
 from cluster.versions.sibling cimport Unwrapped, take_sibling, unwrap_blind
 from cluster.versions.summary cimport is_summarized
-from engine.coding.buffer cimport Buffer, append, discard
-from engine.coding.murmur cimport key_hash
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.stdlib cimport free
 from libc.string cimport memcpy
 from resp_kv.eviction.recent_reads cimport READ_EARLIER
 
@@ -32,11 +32,12 @@ cdef enum:
     KEYS_MAX = 768
     PASSED_MAX = 16384                 # records, so that a walk over other databases ends soon
 
+cdef uint64_t MIXER = 0x9E3779B97F4A7C15
 cdef uint64_t DEADLINE_MS_MAX = (<uint64_t>1 << 48) - 1
 
 
 cdef struct Candidate:
-    uint64_t hash, stamp, deadline_ms, size, score
+    uint64_t stamp, deadline_ms, size, score
     uint32_t key_at, key_bytes         # of its stored key among `keys`
     uint8_t rank
     bint is_large
@@ -63,7 +64,7 @@ cdef class Candidates(Walk):
         self.large_bytes = large_bytes
 
     def __dealloc__(self):
-        discard(&self.keys)
+        free(self.keys.at)
 
     def sees_remains(self):
         """A damaged block must not end eviction. The leader looks at each key again."""
@@ -74,24 +75,24 @@ cdef class Candidates(Walk):
         cdef Candidate* candidate = &self.found[self.count]
         if mode != NO_KEYS and read_version(row, self.now_ms, candidate) and (
                 mode == ALL_KEYS or candidate.deadline_ms):
-            candidate.hash = key_hash(key, key_bytes)
             candidate.size = self.large_bytes if candidate.is_large else (
                 RECORD_BYTES + key_bytes - PREFIX_BYTES + row.value_bytes)
             candidate.key_at = <uint32_t>self.keys.used
             candidate.key_bytes = key_bytes
-            append(&self.keys, key, key_bytes)
+            reserve(&self.keys, key_bytes)
+            memcpy(self.keys.at + self.keys.used, key, key_bytes)
+            self.keys.used = self.keys.used + key_bytes
             self.count = self.count + 1
             self.size = self.size + candidate.size
         self.passed = self.passed + 1
         return self.count < KEYS_MAX and self.size < self.bytes_max and self.passed < PASSED_MAX
 
-    def hashes(self):
-        """Return the 64-bit hashes of the keys, for RecentReads.ranks."""
-        cdef bytearray hashes = bytearray(8 * self.count)
-        cdef Py_ssize_t at
-        for at in range(self.count):
-            memcpy(<char*>hashes + 8 * at, &self.found[at].hash, 8)
-        return bytes(hashes)
+    def stored_keys(self):
+        cdef Candidate* each
+        cdef list keys = []
+        for each in self.found[:self.count]:
+            keys.append(self.keys.at[each.key_at:each.key_at + each.key_bytes])
+        return keys
 
     def note_ranks(self, bytes ranks not None):
         """Take what one replica has answered. A key keeps the greatest of its ranks."""
@@ -105,7 +106,7 @@ cdef class Candidates(Walk):
         cdef uint64_t rank
         for each in self.found[:self.count]:
             if by_deadline:
-                each.score = min(each.deadline_ms, DEADLINE_MS_MAX) << 16 | each.hash & 0xFFFF
+                each.score = min(each.deadline_ms, DEADLINE_MS_MAX) << 16 | each.stamp * MIXER >> 48
             else:
                 rank = max(each.rank, <int>READ_EARLIER) if each.stamp >= young_hlc else each.rank
                 each.score = rank << 62 | each.stamp << 2 >> 2

@@ -1,4 +1,4 @@
-"""Deletes the coldest keys of a cache until so many bytes are freed (decision 0092). Each *run* has the steps
+"""Deletes the coldest keys of a cache until so many bytes are freed (decision 0093). Each *run* has the steps
 
     walk      the next keys of a partition, from this node's store            candidates.pyx
     consult   the other replicas say which of them they have read lately      recent_reads.pyx
@@ -180,10 +180,13 @@ class Evictor:
 
     def victims_of(self, candidates: Candidates) -> list[tuple[int, bytes, int, bool]]:
         if self.recent_reads is not None:
-            candidates.note_ranks(self.recent_reads.ranks(candidates.hashes()))
+            candidates.note_ranks(self.recent_reads.ranks(self.hashes_of(candidates)))
         young_ms = max(self.rotated_ms, self.node.now_ms - min(YOUNG_MS_MAX, self.sweep.lap_ms // 2))
         candidates.score(self.node.config.get("eviction-policy") == "volatile-ttl", young_ms << 16)
         return candidates.up_to(self.threshold.with_run(candidates))
+
+    def hashes_of(self, candidates: Candidates) -> bytes:
+        return bytes(self.shared.store.hashes_of(candidates.stored_keys()))
 
     def stamp_of(self, run: Run, stamp: int) -> int:
         """The head of a single node's large collection does not show its last write. But there all later

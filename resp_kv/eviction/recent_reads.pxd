@@ -1,6 +1,6 @@
 cimport cython
 from cluster.placement.keys cimport DATABASE_AT, SLOTS
-from engine.coding.prefetch cimport prefetch_line
+from cluster.storage.store cimport prefetch_line
 from libc.stdint cimport uint8_t, uint64_t
 
 

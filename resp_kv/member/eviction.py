@@ -1,4 +1,4 @@
-"""Eviction on a cluster (decision 0092). From cluster version 5 on, members make these calls (peer_calls.py):
+"""Eviction on a cluster (decision 0093). From cluster version 5 on, members make these calls (peer_calls.py):
 
     EVICTION-MODES modes                        which keys of each physical database its directives give up
     EVICTION-GRANT bytes refusal                how much the callee's clients may write (eviction/throttle.py)
@@ -154,7 +154,7 @@ class SharedEviction(LocalEviction, PeerProtocol):
         others = [member for member in self.roster.plans[partition].replicas if member != self.roster.me]
         freed_bytes, self.told_bytes = self.evictor.own_bytes - self.told_bytes, self.evictor.own_bytes
         cursor = candidates.stopped_at or b""
-        args = [RUN, b"%d" % partition, cursor, b"%d" % freed_bytes, candidates.hashes()]
+        args = [RUN, b"%d" % partition, cursor, b"%d" % freed_bytes, self.evictor.hashes_of(candidates)]
 
         def answered() -> None:
             for reply in call.replies.values():

@@ -13,7 +13,7 @@ from tests.upgrade import frames
 from tests.upgrade.releases import BEFORE
 
 HERE = Path(__file__).parent
-NEWER_KINDS = {"0.5.0": ""}                # which that release cannot have sent
+NEWER_KINDS = {"0.5.0": "yz"}              # which that release cannot have sent
 RECORDING = list(map(json.loads, (HERE / f"frames-{BEFORE}.jsonl").read_text().splitlines()))
 
 

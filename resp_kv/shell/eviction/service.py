@@ -1,4 +1,4 @@
-"""Keeps the data folder within eviction-disk-bytes (decision 0092). Three loops work together:
+"""Keeps the data folder within eviction-disk-bytes (decision 0093). Three loops work together:
 
     what is stored    an estimate of live data  ->  a goal for the evictor
     what is on disk   the size of the files     ->  rewrites of tables, and repair rounds

@@ -220,6 +220,15 @@ cdef class EngineStore(Store):
             raise refused(error) from None
         return self.space.room() if self.is_full else 1
 
+    def hashes_of(self, list keys not None):
+        """Return the 64-bit hashes under which `recent_reads` knows stored keys."""
+        cdef bytearray hashes = bytearray(8 * len(keys))
+        cdef Py_ssize_t at
+        cdef bytes key
+        for at, key in enumerate(keys):
+            (<uint64_t*><char*>hashes)[at] = key_hash(key, len(key))
+        return bytes(hashes)
+
     def has_room_to_remove(self):
         """Fetches and repair do not wait for a brake that only another node has asked for."""
         if not self.braked or self.first is not None or self.engine.write_pressure():

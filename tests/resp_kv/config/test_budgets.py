@@ -114,9 +114,9 @@ def test_a_rewrite_has_only_what_the_operator_has_set(tmp_path):
 
 def test_an_eviction_policy_is_taken_with_a_warning(caplog):
     config = Config({"maxmemory-policy": "allkeys-lru"})
-    assert "go to disk and are not evicted" in config.notes[0]
+    assert "set eviction-databases, eviction-disk-bytes and eviction-policy" in config.notes[0]
     config.set({"maxmemory-policy": "volatile-ttl"})
-    assert "go to disk and are not evicted" in caplog.text
+    assert "set eviction-databases, eviction-disk-bytes and eviction-policy" in caplog.text
     assert config.match("maxmemory-policy") == {"maxmemory-policy": "noeviction"}
     with pytest.raises(CommandError, match="must be one of"):
         config.set({"maxmemory-policy": "oldest"})

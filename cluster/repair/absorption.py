@@ -32,7 +32,7 @@ class Absorption:
     def go_on(self):
         error = None
         try:
-            if self.parcel and not self.repairer.store.has_room_to_remove():
+            if self.parcel and (self.repairer.lacks_room or not self.repairer.store.has_room_to_remove()):
                 self.repairer.rate.call_later(NO_ROOM_MS, self.go_on)
                 return
             self.take(self.repairer.replica)

@@ -97,6 +97,7 @@ class Repairer:
         self.store = self.replica.store
         self.marks, self.parts, self.assignments, self.dead = None, {}, (), frozenset()
         self.rate = Rate(coordinator, self.options.rate_bytes)
+        self.lacks_room = False                 # the folder is at its bound for a moment: nothing is taken in
         self.questions, self.answers = Questions(self), Answers(self)
         self.tenures, self.transfers = Tenures(self), Transfers(self)
         self.excused = set()                    # members that are down, and that an operator has given up

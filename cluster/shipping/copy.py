@@ -42,6 +42,7 @@ OUTDATED_MAX = 3               # answers in a row
 FAILURES_MAX = 4               # copies in a row that have got nowhere; the session is tried then
 INDEXED_ITEMS_MIN = 20_000     # a smaller collection is indexed by the first command that needs it
 INDEX_LOOK_MS = 10
+ROOM_LOOK_MS = 20
 
 
 class Declined(Failed):
@@ -172,6 +173,9 @@ class Copy:
 
     def deliver(self, arrival: Arrival, legs: list[Leg]) -> Steps[None]:
         with closing(arrival.shipment):
+            while self.repairer.lacks_room:
+                yield from sleep(self.repairer.env, ROOM_LOOK_MS)
+                self.check()
             yield from Delivery(self, arrival).run()
         self.progress.legs, self.progress.failures = legs, 0
 

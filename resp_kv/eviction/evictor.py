@@ -79,7 +79,7 @@ class Evictor:
         self.own_bytes = self.other_bytes = self.goal_bytes = 0
         self.large_bytes = RUN_BYTES_MAX               # what large collections have freed lately
         self.runs = self.laps = self.resumes_ms = self.rotated_ms = 0
-        self.is_walking = self.is_barren = False
+        self.is_walking = self.is_barren = self.is_by_deadline = False
         self.has_found_keys = True                     # in this lap
 
     @property
@@ -94,6 +94,8 @@ class Evictor:
     def follow_config(self) -> None:
         """Keep a filter while eviction is on, and none otherwise."""
         config = self.node.config
+        if self.is_by_deadline != (config.get("eviction-policy") == "volatile-ttl"):
+            self.is_by_deadline, self.threshold = not self.is_by_deadline, Threshold()
         bytes_max = min(FILTER_BYTES_MAX, config.eviction_bytes // BOUND_PER_FILTER_BYTE,
                         config.sizing.limit_bytes // MEMORY_PER_FILTER_BYTE or FILTER_BYTES_MAX)
         self.recent_reads = (self.recent_reads or RecentReads(bytes_max)) if bytes_max else None
@@ -142,6 +144,8 @@ class Evictor:
         if self.recent_reads is not None:
             self.recent_reads.rotate()
             self.rotated_ms = self.node.now_ms
+            if not self.is_by_deadline:
+                self.threshold.lower_ranks()
 
     # -- one run ------------------------------------------------------------------------------
 
@@ -182,7 +186,7 @@ class Evictor:
         if self.recent_reads is not None:
             candidates.note_ranks(self.recent_reads.ranks(self.hashes_of(candidates)))
         young_ms = max(self.rotated_ms, self.node.now_ms - min(YOUNG_MS_MAX, self.sweep.lap_ms // 2))
-        candidates.score(self.node.config.get("eviction-policy") == "volatile-ttl", young_ms << 16)
+        candidates.score(self.is_by_deadline, young_ms << 16)
         return candidates.up_to(self.threshold.with_run(candidates))
 
     def hashes_of(self, candidates: Candidates) -> bytes:

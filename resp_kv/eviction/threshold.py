@@ -9,6 +9,7 @@ from collections import deque
 from resp_kv.eviction.candidates import Candidates
 
 KEYS_PER_VICTIM = 3
+RANK = 1 << 62                     # in a score
 SCORES_MAX, SCORES_OF_A_RUN = 512, 32
 
 
@@ -29,3 +30,8 @@ class Threshold:
         while len(self.scores) > self.count_of_lap:
             self.scores.popleft()
         self.count_of_lap = 0
+
+    def lower_ranks(self) -> None:
+        """Follow a rotation of RecentReads, which lowers the rank of every key."""
+        lowered = [score - RANK if score >= RANK else score for score in self.scores]
+        self.scores = deque(lowered, maxlen=SCORES_MAX)

@@ -56,7 +56,7 @@ def test_what_clients_see(make_node):
     port = free_port()
     node = make_node("--notify-keyspace-events", "Eeg", "--metrics-port", str(port))
     client, watcher, tracker = node.client(), node.link(), node.link()
-    written, _ = fill([node], strings(10_000), BOUND)
+    written, _ = fill([node], strings(10_000), 1.3 * BOUND)
     oldest, hot = [b"key:%d" % number for number in written[:50]], written[50:100]
     events = node.client().pubsub()
     events.psubscribe("__keyevent@0__:*")
@@ -132,6 +132,17 @@ def test_a_checkpoint_and_the_kept_log_do_not_empty_the_cache(make_node):
         assert fill([node], strings(10_000), BOUND)[1] is None
     assert peaks[0] <= BOUND <= 2 * key_count(node) * 10_000
     assert saved and saved == {path: path.stat().st_size for path in saved}
+
+
+def test_writers_go_on_while_the_folder_shrinks_to_a_new_bound(make_node):
+    node = make_node()
+    fill([node], strings(10_000), 4 * BOUND)
+    client = node.client()
+    client.config_set("eviction-databases", "0", "eviction-disk-bytes", BOUND)
+    assert client.set("first", "write") and client.info("resp_kv")["eviction_used_bytes"] > BOUND
+    assert fill([node], strings(10_000), BOUND)[1] is None
+    eventually(lambda: folder_bytes(node.data) <= BOUND)
+    assert key_count(node) * 10_000 >= BOUND / 2
 
 
 def test_old_and_wrong_directives_delete_nothing(make_node):

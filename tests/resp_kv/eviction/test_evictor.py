@@ -54,6 +54,15 @@ def test_the_oldest_unread_keys_go(rig):
     assert 180 <= KEYS - left(rig, range(KEYS)) == rig.node.stats.evicted_keys <= 260
 
 
+def test_a_key_that_was_read_outlasts_the_first_laps_of_a_young_cache(rig):
+    for number in range(KEYS):
+        rig.run("SET", f"k{number}", VALUE)
+        rig.advance(1)
+    assert all(rig.run("GET", f"k{number}") for number in range(50))
+    evict(rig, 450)
+    assert rig.eviction.evictor.laps >= 2 and left(rig, range(50)) == 50
+
+
 def test_a_key_that_is_written_after_the_walk_stays(rig):
     def write_all():
         if rig.eviction.evictor.laps > 1:

@@ -13,6 +13,7 @@ ROOM_PER_COMMAND_BYTE = 3          # a write is in the log, in the reserve and i
 FREED_PER_WRITTEN_BYTE = 4         # while the folder shrinks to a new bound
 # Shares of the bound:
 SLOW_ROOM = 0.05                   # with less room, writers are slowed
+LEAST_ROOM = 0.008                 # less counts as none, or writers would crawl towards it for minutes
 MARGIN_MAX = 0.06
 FAR_OVER = 1.1
 CROWDED_CACHES = 1 / 8             # that may be written where the other databases take all
@@ -74,7 +75,9 @@ class Admission:
 
     def grant(self, folder_room_bytes: int) -> None:
         now_ms, room_bytes = self.node.monotonic_ms, self.room_for_writers(folder_room_bytes)
-        if room_bytes > 0:
+        if room_bytes < LEAST_ROOM * self.bound_bytes:
+            room_bytes = 0
+        else:
             self.had_room_ms = now_ms
         if self.received_bytes() != self.position or self.quota.has_waiters:
             self.position, self.written_ms = self.received_bytes(), now_ms

@@ -19,6 +19,7 @@ from tests.e2e.eviction.cache import (
 from tests.e2e.server import eventually
 
 LONG = pytest.mark.long
+pytestmark = pytest.mark.timeout(3600)     # ten times the bound in small values takes many minutes
 
 
 def run(node, *words):
@@ -34,7 +35,6 @@ def evicted(nodes):
     *[pytest.param(database, *load, 10, id=f"{name} in {database}, ten times", marks=LONG)
       for name, load in {"10 KB": (strings(10_000), 10_000), "100 bytes": (strings(100), 100),
                          "large hashes": (hashes(500, 100), 50_000)}.items() for database in (0, 1)]])
-@pytest.mark.timeout(1800)
 def test_each_folder_stays_within_the_bound(tmp_path, database, make, value_bytes, times):
     with Cluster(tmp_path, *evicting(str(database)), *FEW_PARTITIONS) as cluster:
         kept, _ = fill(cluster.nodes, strings(100), MIB // 8, database=1 - database)

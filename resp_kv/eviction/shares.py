@@ -10,7 +10,7 @@ with a *backlog* of them after its return, when repair copies data that no grant
 
 from dataclasses import dataclass
 
-TARGET, FLOOR = 0.70, 0.62
+TARGET, FLOOR = 0.68, 0.62
 BACKLOG, KEPT_BESIDE_BACKLOG = 0.3, 0.76
 TOMBSTONES_MAX = 0.5               # then nothing more is evicted
 

@@ -54,7 +54,7 @@ def test_memory_goes_back_when_maxmemory_is_lowered(make_node):
 def test_the_start_and_doctor_name_what_exceeds_maxmemory(make_node):
     node = make_node("--maxmemory", "256mb", "--maxmemory-policy", "allkeys-lru", "--memtable-bytes", "512mb")
     client = node.client()
-    assert "go to disk and are not evicted" in node.log
+    assert "To bound a cache on disk, set eviction-databases" in node.log
     assert all("memtable-bytes 512 MB exceeds" in said for said in (node.log, doctor(node)))
     client.config_set("memtable-bytes", "auto")
     info = client.info("memory")

@@ -6,6 +6,7 @@ from resp_kv.shell.dead_data.sample import log_bytes
 
 SMALL_FILES_BYTES = 512 << 10      # the manifest, the topology and the like
 BOUND_PER_SUMMARIES_BYTE = 256     # the next file of summaries is written beside the last one
+LINGERING = 0.04                   # of the bound: replaced tables that are still read, or not deleted yet
 TABLE_END_BYTES = 4096             # the rest of a table's last block of the file system
 
 
@@ -31,7 +32,8 @@ class Usage:
 
     def peak_bytes(self) -> int:
         """Return what the folder may take without a further write: a step writes before it deletes."""
-        return int(self.used_bytes() + self.merge_bytes + self.space.flush_bytes())
+        lingering_bytes = LINGERING * self.space.bound_bytes
+        return int(self.used_bytes() + self.merge_bytes + self.space.flush_bytes() + lingering_bytes)
 
     def measure_tables(self) -> None:
         version, options = self.engine.version, self.engine.options

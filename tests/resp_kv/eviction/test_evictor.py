@@ -112,12 +112,12 @@ def test_the_filter_grows_to_its_limit_and_forgets_after_two_rotations(rig):
 
 @pytest.mark.parametrize("contents, expects_repair, excess", [
     (Contents(caches=600), True, 0),
-    (Contents(caches=750), True, 50),
-    (Contents(caches=300, others=500), True, 100),
+    (Contents(caches=750), True, 70),
+    (Contents(caches=300, others=500), True, 120),
     (Contents(caches=100, others=2000), True, 100),
     (Contents(caches=650, awaiting=200), True, 30),
-    (Contents(caches=650, awaiting=200), False, 150),
-    (Contents(caches=400, awaiting=400), True, 100),
+    (Contents(caches=650, awaiting=200), False, 170),
+    (Contents(caches=400, awaiting=400), True, 120),
     (Contents(caches=300, awaiting=500), False, 0)])
 def test_how_much_has_to_go(contents, expects_repair, excess):
     assert contents.excess_bytes(1000, expects_repair=expects_repair) == excess

@@ -8,6 +8,7 @@ from contextlib import ExitStack
 from itertools import count, islice
 
 from benchmarks.eviction.hits import evicting, value_of
+from benchmarks.scale.nodes import number_in
 from benchmarks.server.revisions import served_from
 from benchmarks.server.servers import Server, free_port, resp_kv
 
@@ -91,7 +92,6 @@ def report_memory(_options: Namespace) -> None:
             write(server, count(), int(1.2 * megabytes * MIB / (100 + PAIR_BYTES)), 100, 100)
             read(server, 16)
             keys = int(server.ask("DBSIZE")[1:])
-            with open(f"/proc/{server.process.pid}/status", encoding="ascii") as file:
-                peak_mb = next(int(line.split()[1]) for line in file if line.startswith("VmHWM")) / 1024
+            peak_mb = number_in(server.process.pid, "status", "VmHWM") / 1024
         print(f"| {megabytes} | {keys:,} | {peak_mb:.0f} "
               f"| {'met' if peak_mb <= MAXMEMORY_MB else 'missed'} |", flush=True)

@@ -2,15 +2,16 @@
 
 import contextlib
 import os
-import random
 import threading
 import time
 from itertools import count
 
+from benchmarks.eviction.hits import value_of
+from resp_kv.resp.encoding import encoded_commands
+
 MIB = 1 << 20
 BOUND = 64 * MIB
 PIPELINE_BYTES = 64 << 10
-NOISE = random.Random(1).randbytes(8 * MIB)        # no table can compress it
 NUMBERS = count()
 
 
@@ -18,13 +19,8 @@ def evicting(databases="0", policy="allkeys-lru", bound=BOUND):
     return "--eviction-databases", databases, "--eviction-disk-bytes", str(bound), "--eviction-policy", policy
 
 
-def value_of(number, size):
-    start = number * 1_000_003 % (len(NOISE) - size)
-    return NOISE[start:start + size]
-
-
 def command(*words):
-    return b"*%d\r\n" % len(words) + b"".join([b"$%d\r\n%b\r\n" % (len(word), word) for word in words])
+    return encoded_commands([list(words)])
 
 
 def strings(size, *options, prefix=b"key"):

@@ -10,6 +10,7 @@ import pytest
 import redis
 from typer.testing import CliRunner
 
+from benchmarks.eviction.hits import value_of
 from resp_kv.cli.app import app
 from tests.e2e.eviction.cache import (
     BOUND,
@@ -20,7 +21,6 @@ from tests.e2e.eviction.cache import (
     hashes,
     key_count,
     strings,
-    value_of,
     watching,
 )
 from tests.e2e.server import eventually

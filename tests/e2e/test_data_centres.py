@@ -94,25 +94,27 @@ def test_clients_are_told_of_their_own_data_centre(cluster):
         follower.close()
 
 
-def times_ms(client, *words, count=30):
-    taken = []
+def times_ms(client, *words, count):
     for _ in range(count):
         began = time.monotonic()
         client.execute_command(*words)
-        taken.append((time.monotonic() - began) * 1000)
-    return sorted(taken)
+        yield (time.monotonic() - began) * 1000
 
 
 @far
 def test_nobody_waits_for_the_other_side(cluster):
-    """What waits for it can never be done sooner than a round trip, however fast or busy the machine is."""
-    for node in cluster[0], cluster[3]:
-        client = node.client()
+    """What waits for it can never be done sooner than a round trip, however fast or busy the machine is.
+
+    In this layout, local writes wait for a read lease that commands at a majority have caused on the other
+    side. So those come last, and the attempts outlast a lease that an earlier test may have left."""
+    clients = [cluster[0].client(), cluster[3].client()]
+    for client in clients:
         for words in ("SET", "k", "v"), ("GET", "k"), ("INCR", "count"), ("DEL", "k"):
-            assert times_ms(client, *words)[0] < ROUND_TRIP_MS, (node.port, words)
+            assert any(taken < ROUND_TRIP_MS for taken in times_ms(client, *words, count=100)), words
+    for client in clients:
         client.execute_command("KV.CONSISTENCY", "READ", "EACH_QUORUM", "WRITE", "EACH_QUORUM")
         for words in ("SET", "k", "v"), ("GET", "k"):
-            assert times_ms(client, *words, count=10)[0] >= ROUND_TRIP_MS
+            assert min(times_ms(client, *words, count=10)) >= ROUND_TRIP_MS
         assert texts(client.info("cluster"))["silent_members"] == 0
 
 

@@ -16,20 +16,28 @@ class Variant(NamedTuple):
     has_hashes: bool = False
     is_cold: bool = False
     peer_waits: bool = False
-    is_bursty: bool = False
+    burst_share: float = 0                     # of a turn; 0 for a steady load
 
 
 PLAIN = Variant("")
 FULL_SPEED = Variant("at full speed", ("A",), is_paced=False)
+BURSTS = Variant("in bursts at all nodes", routing=ALL_NODES, burst_share=0.8)         # 2 s by default
+COLD_BURSTS = BURSTS._replace(title="in cold bursts at all nodes", is_cold=True)
+LONG_BURSTS = BURSTS._replace(title="in long bursts at all nodes", burst_share=3.2)    # 8 s by default
+HASH_BURSTS = BURSTS._replace(title="on hashes, in bursts at all nodes", workloads=("A",), has_hashes=True)
 VARIANTS = {
     "plain": PLAIN,
     "full-speed": FULL_SPEED,
     "wait": Variant("beside `WAIT 1 1000`", ("A", "B", "F"), peer_waits=True),
     "all-nodes": Variant("with clients at all nodes", routing=ALL_NODES),
     "cluster-client": Variant("with cluster clients", routing=BY_SLOT),
-    "bursts": Variant("in bursts", is_bursty=True),
+    "bursts": Variant("in bursts", burst_share=BURSTS.burst_share),
     "cold": Variant("with the page cache dropped", is_cold=True),
     "hashes": Variant("on hashes", has_hashes=True),
+    "spread-bursts": BURSTS,
+    "cold-bursts": COLD_BURSTS,
+    "long-bursts": LONG_BURSTS,
+    "hash-bursts": HASH_BURSTS,
 }
 
 

@@ -28,7 +28,6 @@ LEAD_IN_SHARE = 0.4            # of a turn, and before it: leases may have ended
 FULL_SPEED_FACTOR = 4          # times the operations of a paced turn
 PRIMING_SHARE = 0.5            # operations for each key, which fill the caches and the upper levels
 QUIET_S = 0.1
-BURST_SHARE = 0.8              # of a turn: 2 s by default
 PAUSE_SHARES = (0.8, 1.6, 1.2)     # of a turn, before each burst in rotation: 2 to 4 s by default
 
 
@@ -106,9 +105,9 @@ class Meter:
 
     def take_turn(self, load: Load) -> None:
         turn_seconds = self.size.turn_seconds
-        if load.variant.is_bursty:
+        if load.variant.burst_share:
             time.sleep(PAUSE_SHARES[len(self.turns[load]) % len(PAUSE_SHARES)] * turn_seconds)
-            operations, lead_in = self.operations_in(load, BURST_SHARE * turn_seconds), 1
+            operations, lead_in = self.operations_in(load, load.variant.burst_share * turn_seconds), 1
         else:
             operations = self.operations_in(load, turn_seconds)
             lead_in = self.operations_in(load, LEAD_IN_SHARE * turn_seconds)

@@ -13,7 +13,7 @@ from benchmarks.sustained.setups import KVROCKS, SPREAD, Settings, kvrocks_optio
 
 BASELINE, CURRENT = "baseline", "current"
 STORES = (KVROCKS, BASELINE, CURRENT)
-DROP_PERIOD_S = 0.5
+DROP_PERIOD_S = 0.2
 
 
 @contextlib.contextmanager

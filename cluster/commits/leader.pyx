@@ -38,7 +38,7 @@ from cluster.commits.entries cimport BodyWriter, new_writer
 from cluster.commits.patched_entries cimport (
     LongValue, find_patch, is_changed_value, is_long, long_values, patched_body)
 from cluster.leases.grants cimport held_ms, length_in
-from cluster.placement.keys cimport DATABASE_AT, WHOLE, owner_of
+from cluster.placement.keys cimport DATABASE_AT, WHOLE, is_item_database, owner_of
 from cluster.quorum.need cimport bits
 from cluster.quorum.tally cimport Tally
 from cluster.requests.coordinator cimport Coordinator
@@ -247,6 +247,8 @@ cdef class Leader:
                 break
             self.staged[change.key] = change
             entry.staged_count += 1
+        if entry.staged_count > 1 and self.settled.is_required and not self.log.is_local:
+            tie_keys(entry)
         if flush_records_in(entry, self.is_recovering):
             self.flush = entry
         self.writes.replica.staged_entries += 1
@@ -300,6 +302,9 @@ cdef class Leader:
             later = self.staged.pop(change.key, change)
             if later is not change:
                 self.staged[change.key] = later
+        for key in entry.tied_keys or ():
+            if self.writes.replica.tied.get(key) is entry:
+                del self.writes.replica.tied[key]
         entry.companions = None
         return self.end_flush(entry) if entry is self.flush else 0
 
@@ -376,6 +381,11 @@ cdef class Leader:
 
 cdef class Entry(Course):
     """One entry on its way. Its request counts who has applied it, as that of any write does."""
+
+    @property
+    def own_actor(self):
+        """Named when a plain write of its `tied_keys` is turned down, as for a pin."""
+        return self.leader.roster.actor
 
     cdef bint is_in_flight(self) noexcept:
         return self.phase != COMPLETE and not self.is_abandoned
@@ -825,6 +835,28 @@ cdef uint64_t end_of_whole_ms(Entry entry, int position) except? 0:
     cdef Environment env = entry.leader.env
     cdef uint64_t lag_ms = 0 if entry.plan.near >> position & 1 else env.steady_ms() - entry.began_ms
     return env.monotonic_ms + WHOLE_MS + lag_ms
+
+
+cdef int tie_keys(Entry entry) except -1:
+    """Send plain writes through the log while an entry has several keys of clients (storage/replica.pyx)."""
+    cdef Version change
+    cdef bytes first = None
+    cdef Py_ssize_t at
+    cdef int database
+    for at in range(entry.staged_count):
+        change = entry.changes[at]
+        database = <uint8_t>change.key[DATABASE_AT]
+        if database >= WHOLE or is_item_database(database):
+            continue
+        if first is None:
+            first = change.key
+        elif entry.tied_keys is None:
+            entry.tied_keys = [first, change.key]
+        else:
+            entry.tied_keys.append(change.key)
+    for key in entry.tied_keys or ():
+        entry.leader.writes.replica.tied[key] = entry
+    return 0
 
 
 cdef list flush_records_in(Entry entry, bint looks_at_all):

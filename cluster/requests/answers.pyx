@@ -291,9 +291,12 @@ cdef class Answers:
 cdef inline bint passes_pin(Answers answers, int member, const Frame* frame) except -1:
     """A detour comes too late for a write that another replica has stored. The leader may have shown that, so
     the log must not write it anew."""
-    if not answers.replica.pinned or frame.header.flags & PASSES_PINS:
+    if not (answers.replica.pinned or answers.replica.tied) or frame.header.flags & PASSES_PINS:
         return True
-    pin = answers.replica.pinned.get(frame.key[:frame.key_bytes])
+    cdef bytes key = frame.key[:frame.key_bytes]
+    if key in answers.replica.tied:
+        return False
+    pin = answers.replica.pinned.get(key)
     return pin is None or (pin.header is None and answers.roster.plan_of(frame.key).position(member) >= 0)
 
 

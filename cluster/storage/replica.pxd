@@ -11,7 +11,7 @@ cpdef enum:                # what `apply` answers
     TAKEN = 0              # stored, or there already
     OLDER = 1              # something newer is there: `newest_hlc` says how new
     COLD = 2               # nothing done: a block has to be loaded first
-    UNSEEN = 3             # nothing done: a logged command has written the key unseen, or it is pinned
+    UNSEEN = 3             # nothing done: a command has written the key unseen, or it is pinned or tied
     STAGED = 4             # nothing done: one that this node has staged may do so
 
 cdef enum:
@@ -48,6 +48,7 @@ cdef class Replica(ChangedKeys):
     cdef bint is_old                       # the version that is being applied is such a write
     cdef Py_ssize_t staged_entries         # of all these logs
     cdef readonly dict pinned              # stored key -> its Pin (resp_kv/routing/across/pins.py)
+    cdef dict tied                         # stored key -> the last Entry in flight that has other keys, too
     cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row, bint is_awaited) except -1
     cdef int note_arrival(self, const Row* row) except -1
     cdef int apply_awaited(self, const char* key, uint32_t key_bytes, const Row* row,

@@ -18,7 +18,9 @@ itself: docs/decisions/0008-merge-on-write.md says why.
 
 A blind write that is merged under a logged command's version is lost, although that command has not seen it.
 So while its client waits it is declined instead (`apply_awaited`), and its coordinator stamps it again.
-The same answer sends it through the log while a transaction has pinned its key.
+The same answer sends it through the log while a transaction has pinned its key, or while its key is *tied*:
+an entry in flight writes that together with others. The write would follow that entry, so its client must
+not get a reply and then read the old value of one of those others.
 
 **What was purged stays away.** Once all replicas of a partition are proved to have everything below its
 *line* (watermarks.py), tombstones below it may be thrown away. A version below the line whose key is not
@@ -92,6 +94,7 @@ cdef class Replica(ChangedKeys):
 
     def __init__(self, Store store, Clock clock, clock_entries_max=CLOCK_ENTRIES_MAX):
         self.store, self.clock, self.pinned = store, clock, {}
+        self.tied = {}
         self.clock_entries_max, self.overruled, self.old_arrivals = clock_entries_max, {}, set()
         for database in range(DATABASES):
             self.may_have_items[database] = can_have_items(database)
@@ -202,7 +205,8 @@ cdef class Replica(ChangedKeys):
         """`apply` for a blind write whose client still waits."""
         cdef int answer
         self.beside = False
-        if self.pinned and not passes_pins and (answer := meet_pin(self, key, key_bytes, row)) != TAKEN:
+        if (self.pinned or self.tied) and not passes_pins and (
+                answer := meet_pin(self, key, key_bytes, row)) != TAKEN:
             return answer
         return self.apply(key, key_bytes, row, True)
 
@@ -307,7 +311,10 @@ cdef class Replica(ChangedKeys):
     cdef int apply_changes(self, const Change* changes, Py_ssize_t count) except -1:
         """Versions that belong together: COLD and nothing done, else each as `apply` has it; OLDER if one
         was. `beside` tells whether one met a causal version that its writer has not seen. If what they
-        replace does not fit in memory together, it is read on the spot."""
+        replace does not fit in memory together, it is read on the spot.
+
+        The first needs no look ahead while the others are at hand, since nothing is stored before it. Its
+        block may not be cached, and would be decompressed twice."""
         cdef Row there
         cdef const Change* change
         cdef int answer = TAKEN, applied
@@ -320,8 +327,11 @@ cdef class Replica(ChangedKeys):
         for at in range(count):
             change = &changes[at]
             size += records * (change.key_bytes + INDEX_BYTES) + RECORD_BYTES + change.row.value_bytes
-            missing += self.look(
+            missing += at != 0 and self.look(
                 change.key, change.key_bytes, change.row.hlc, change.row.actor, &there) == PENDING
+        if missing:
+            missing += self.look(
+                changes.key, changes.key_bytes, changes.row.hlc, changes.row.actor, &there) == PENDING
         if missing and not self.store.is_stuck(changes.key[:changes.key_bytes], changes.row.hlc, missing):
             return COLD
         for change in changes[:count if missing else 0]:       # damage shows before anything is stored
@@ -333,6 +343,9 @@ cdef class Replica(ChangedKeys):
         self.store.set_aside(records * count, size)            # a full disk takes all of them or none
         for change in changes[:count]:
             while (applied := self.apply(change.key, change.key_bytes, &change.row, False)) == COLD:
+                if change == changes and not missing and not self.store.is_stuck(
+                        changes.key[:changes.key_bytes], changes.row.hlc, 1):
+                    return COLD
                 self.store.load()
             if applied == OLDER:
                 answer = OLDER
@@ -703,10 +716,13 @@ cdef bint is_beside(State merged, State incoming):
 
 
 cdef int meet_pin(Replica replica, const char* key, uint32_t key_bytes, const Row* row) except -1:
-    """Return UNSEEN if a blind write would change a pinned key, COLD if that is not known yet, else TAKEN."""
+    """Return UNSEEN if a blind write would change a pinned or tied key, COLD if that is not known yet, else
+    TAKEN."""
     cdef Row there
     pin = replica.pinned.get(key[:key_bytes])
-    if pin is None or not pin.delays_plain_writes or not replica.clock.believes(row.hlc) or row.hlc <= max(
+    if pin is None or not pin.delays_plain_writes:
+        pin = replica.tied.get(key[:key_bytes])
+    if pin is None or not replica.clock.believes(row.hlc) or row.hlc <= max(
             replica.last_swept_hlc, replica.lines[slot_of(key) >> replica.slot_shift]):
         return TAKEN
     cdef int answer = replica.store.read_from(key, key_bytes, row.hlc, &there)

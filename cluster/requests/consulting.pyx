@@ -227,6 +227,8 @@ cdef class Consulting(Course):
                 raise BadFrame("a question about what is no stored key")
             answer = NOT_ANSWERED if answers.bytes > ANSWER_BYTES_MAX else self.answer(
                 at, <uint32_t>size, frame.header.level, steady_ms)
+            if answer is None and self.reads.is_cold and (answers.values or at + size < end):
+                answer = ON_DISK           # the other keys shall not wait for the disk
             answers.values.append(answer)
             answers.bytes += 0 if answer is None else PyBytes_GET_SIZE(answer)
             if answer is None:
@@ -243,7 +245,7 @@ cdef class Consulting(Course):
         except (levels.BadLevel, StoreError):
             return None
         if found == PENDING:
-            return ON_DISK if self.reads.is_cold else None
+            return None
         self.reads.begun += 1
         if found != FOUND:
             return NO_STRING

@@ -33,6 +33,7 @@ from engine.tables.segment_meta cimport check_meta
 from libc.stdint cimport int64_t
 
 import errno
+import threading
 
 from engine.errors import DamagedFile
 
@@ -43,6 +44,7 @@ cdef enum:
     READ_PAST_BYTES_MAX = 1 << 15  # of a stored block, for the buffer of read_past
 
 WAITS_MAX = 1000                   # for other threads' large blocks; then those who want one ask again
+cdef object of_thread = threading.local()
 cdef int64_t uninstalled_bytes = 0         # of large blocks, in the whole process
 
 
@@ -145,7 +147,7 @@ cdef class Loads:
     def run(self, pause=None):
         """Reads the blocks, up to LOADED_BYTES_MAX. Call it once, in any thread. With `pause()`, which sleeps
         for a moment, it takes turns with other threads. The thread that installs must not do that."""
-        cdef Decompressor decompressor = Decompressor()
+        cdef Decompressor decompressor = own_decompressor()
         cdef Load first = next(iter(self._wanted.values()), None)
         cdef int64_t room = LOADED_BYTES_MAX
         self._pause = pause
@@ -187,6 +189,13 @@ cdef class Loads:
             for load in self._wanted.values()
             if isinstance(load.damage, str)
         ]
+
+
+cdef Decompressor own_decompressor():
+    """Return that of the calling thread. A new one would cost about as much as a block."""
+    if not hasattr(of_thread, "decompressor"):
+        of_thread.decompressor = Decompressor()
+    return of_thread.decompressor
 
 
 def _runs(list loads):

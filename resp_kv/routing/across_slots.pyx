@@ -226,7 +226,8 @@ cdef class ScatteredCommand:
         if answer != PENDING:
             self.coordinator.reads.begun += 1
             return part.show(&row) if answer == FOUND else part.consulted(NULL, 0)
-        if self.coordinator.consulting.ask(key, levels.read, levels.read_timeout_ms, levels.flags, part):
+        if not self.coordinator.reads.is_cold and self.coordinator.consulting.ask(
+                key, levels.read, levels.read_timeout_ms, levels.flags, part):
             return 0
         return part.not_consulted()
 

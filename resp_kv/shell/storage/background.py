@@ -22,6 +22,7 @@ from functools import partial
 
 from engine.errors import LogNotWritten, Poisoned
 from resp_kv.shell.memory import give_back_free_memory, trim_heap_of_thread
+from resp_kv.shell.storage.readers import Readers
 from resp_kv.shell.storage.syncer import Gathering, Syncer
 
 log = logging.getLogger("resp_kv.background")
@@ -50,7 +51,7 @@ class Background:
         self.on_failed_fsync, self.has_failed_fsync = lambda: None, False
         self.reported_ms = lambda: self.clock.now_ms       # what expired before has been counted
         self.purge_limit = lambda below_hlc: below_hlc     # see Watches.purge_limit
-        self.readers = ThreadPoolExecutor(reader_threads, "reader")
+        self.readers = Readers(loop, reader_threads)
         self.urgent = ThreadPoolExecutor(step_threads, "urgent")
         self.syncer = Syncer(loop, self.sync_done)
         self.gathering = Gathering(loop, self.sync_waiter_count, self.sync_soon)
@@ -78,8 +79,7 @@ class Background:
             work.refuse()
             self.loop.call_soon(self.read_done, work)
             return
-        future = self.readers.submit(work.run)
-        future.add_done_callback(lambda _: self.loop.call_soon_threadsafe(self.read_done, work))
+        self.readers.submit(work, self.read_done)
 
     def read_done(self, work):
         self.driver.disk_done(work, self.reading.pop(work))

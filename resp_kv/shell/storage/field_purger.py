@@ -20,7 +20,6 @@ import asyncio
 import logging
 import time
 from collections.abc import Iterator
-from concurrent.futures import Executor
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -36,6 +35,7 @@ from resp_kv.commands.portions import run_to_end
 from resp_kv.errors import CommandError
 from resp_kv.node.consistency import Consistency
 from resp_kv.shell.periodic import until_next
+from resp_kv.shell.storage.readers import Readers
 from resp_kv.shell.storage.walker import Walker
 
 log = logging.getLogger("resp_kv.server")
@@ -185,7 +185,7 @@ class FieldPurger:
     def is_idle(self) -> bool:
         return not (len(self.schedule) or len(self.found))
 
-    async def purge_forever(self, driver: Any, readers: Executor) -> None:
+    async def purge_forever(self, driver: Any, readers: Readers) -> None:
         while True:
             has_more, work = False, None
             if not self.is_idle():
@@ -205,7 +205,7 @@ class FieldPurger:
             elif work is None:
                 await driver.sleepers.sleep(IDLE_S, self.is_idle, IDLE_PERIODS_MAX)
             else:
-                await asyncio.wrap_future(readers.submit(work.run))
+                await readers.run(work)
                 self.store.install(work)
 
     async def search_forever(self, driver: Any) -> None:

@@ -25,7 +25,9 @@ cdef class Roster:
     cdef public uint64_t handover_ms         # until then the coordinator before that may hold read leases
     cdef public uint64_t overload_ms         # until then some member may be overloaded (slowness.py)
     cdef uint64_t paused_ms                  # for which this node has stood still, in all
-    cdef uint64_t commands, logged_commands  # of this node's clients: all with keys, and those for a leader
+    cdef uint64_t commands, logged_commands  # these four are the Counts of consolidation.py
+    cdef uint64_t stray_commands, ordered_commands
+    cdef bint reads_all                      # this node has a readable copy of each partition
     cdef Silence silence
     cdef readonly uint32_t farthest_ms       # the greatest distance of a member; 0: all are near
     cdef readonly Work work                  # of this node
@@ -39,6 +41,8 @@ cdef class Roster:
     cdef int scope_of(self, bytes stored) except -1
     cdef int wide_scope_of(self, bytes stored, int level) except? -1
     cdef Plan plan_of(self, const char* key)
+    cdef int count_logged(self, const char* key, bint is_ordered) except -1
+    cdef void count_steps(self, uint64_t steps) noexcept
     cdef int ranked(self, Plan plan, int rank) noexcept
     cpdef int preferred(self, Plan plan, int level, bint as_placed=*)
     cpdef int responsive(self, Plan plan, int level)

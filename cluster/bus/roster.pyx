@@ -48,6 +48,7 @@ cdef class Roster:
             if plan.replicas != before.replicas:
                 self.demote(plan.partition, ())
         self.members, self.me, self.actor, self.plans = members, me, actor, plans
+        self.reads_all = all([0 <= plan.mine < plan.readable for plan in plans])
         self.since = max([plan.since for plan in plans])
         for plan in plans:
             is_at_rest = plan.sets[0] == plan.sets[-1] == plan.everywhere
@@ -350,10 +351,25 @@ cdef class Roster:
     # -- who coordinates ----------------------------------------------------------------------
 
     def take_counts(self):
-        """Return `commands` and `logged_commands`, and count from 0 again."""
-        counts = self.commands, self.logged_commands
-        self.commands = self.logged_commands = 0
+        """Return the fields of the Counts in consolidation.py, and count from 0 again."""
+        counts = self.commands, self.logged_commands, self.stray_commands, self.ordered_commands
+        self.commands = self.logged_commands = self.stray_commands = self.ordered_commands = 0
         return counts
+
+    cdef int count_logged(self, const char* key, bint is_ordered) except -1:
+        """Count a client's command that needs the coordinator of a stored key."""
+        self.logged_commands += 1
+        if self.plan_of(key).members[0] != self.me:
+            self.stray_commands += 1
+            self.ordered_commands += is_ordered and <uint8_t>key[DATABASE_AT] < WHOLE
+        return 0
+
+    cdef void count_steps(self, uint64_t steps) noexcept:
+        """Count the steps of a transaction across slots, which no client can send to their leaders."""
+        self.commands += steps
+        self.logged_commands += steps
+        self.stray_commands += steps
+        self.ordered_commands += steps
 
     def demote(self, int partition, members):
         """Rank these replicas of a partition last, in place of those that were demoted before."""

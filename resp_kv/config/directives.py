@@ -520,8 +520,8 @@ copies("lease-reads", YesNo(), "yes",
        "Let the leader or coordinator of a key answer its reads alone: docs/internals/replication.md.",
        mutable=True, ours=True, needs=CLUSTER)
 copies("leader-affinity-rate", Integer(0, INT_MAX), "1000",
-       "Commands a second that need other nodes, from which on a node that gets nine tenths of all commands "
-       "coordinates all its keys; 0: never.", mutable=True, ours=True, needs=CLUSTER)
+       "Commands a second that need other nodes, from which on one node may coordinate all its keys; "
+       "0: never.", mutable=True, ours=True, needs=CLUSTER)
 copies("hint-window", Integer(1, INT_MAX), "10800",
        "Seconds for which writes are kept for a replica that is down (hints); what it missed before "
        "is found by comparing replicas.", mutable=True, ours=True, needs=CLUSTER)

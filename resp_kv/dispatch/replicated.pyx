@@ -3,6 +3,7 @@
 It starts the most common commands straight from the parser, with no objects for their words:
 
     a read under this node's lease      runs at once, on the LeasedKeyspace
+    a transaction of such reads         likewise (leased_exec.pyx)
     the kind ORDERED                    joins a batch for the leader (routing/pipeline/batches.pyx)
     a plain GET or SET on another one   goes to the replicas (routing/pipeline/pipeline.pyx)
 
@@ -28,6 +29,7 @@ from resp_kv.commands.row cimport (
 from resp_kv.commands.versions.version_words cimport READING, SETTING, VersionWords, parse_words
 from resp_kv.dispatch.connection cimport Connection
 from resp_kv.dispatch.dispatcher cimport TIMED_BY_REPLY, Dispatcher
+from resp_kv.dispatch.leased_exec cimport exec_under_leases
 from resp_kv.dispatch.plain cimport plain_value, versioned_value
 from resp_kv.dispatch.session cimport WAIT_LARGE, WAIT_REPLICAS, WAIT_ROOM
 from resp_kv.resp.numbers cimport parse_integer
@@ -51,6 +53,7 @@ from resp_kv.dispatch.resolving import EXPECTED_ERRORS
 from resp_kv.dispatch.session import Barrier
 from resp_kv.errors import CommandError
 from resp_kv.resp.sizes import is_short
+from resp_kv.resp.values import NO_REPLY
 from resp_kv.routing.pipeline.reply_queue import HERE, LOCAL, NEEDS_WORDS, STARTED, WAIT
 
 cdef int SERIAL = levels.SERIAL
@@ -81,6 +84,8 @@ cdef class ClusterDispatcher(Dispatcher):
         cdef Py_ssize_t size = c.parser.used
         cdef int turn = NO_TURN
         if row.route == EXEC:
+            if args is not None and pipeline is not None and exec_under_leases(c, self.router):
+                return NO_REPLY
             size += c.multi_bytes
         if size > SMALL_COMMAND_BYTES and pipeline is not None:
             turn = take_turn(c, pipeline, row, size)

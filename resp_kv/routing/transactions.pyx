@@ -53,7 +53,7 @@ cdef object start_transaction(router, client):
         db, named = keys_of_transaction(router, job)
         is_split = must_split(router, job, named, transaction.selects)
         if client.restricted and (job.stored or is_split):
-            check_rights(client, job)
+            check_rights(client, job.queued)
         if is_split:
             return start_split(router, client, job, named)
         if job.stored and not are_together(job.stored):
@@ -101,8 +101,7 @@ cdef object start_across(router, client, Job job, list named, int db):
     client.select(db)
     resolve = partial(count_outcome, job, (<object>pending).resolve)
     divided = Divided(job, named)
-    pipeline.coordinator.roster.commands += STEPS * len(divided.keys)
-    pipeline.coordinator.roster.logged_commands += STEPS * len(divided.keys)
+    pipeline.coordinator.roster.count_steps(STEPS * len(divided.keys))
     if len(divided.keys) > MANY_KEYS:
         pipeline.note_large(KEY_BYTES * len(divided.keys))
     if job.watched:
@@ -144,7 +143,7 @@ cdef object join_batch(client, Job job, Transaction transaction, bint others):
         note_writes(pipeline, job.stored, job.levels.write)
     if not enqueue(pipeline, job, others, silent(client)):
         return WAIT
-    count_queued(client, job)
+    count_queued(client, job.queued)
     end(client)
     return STARTED
 
@@ -174,10 +173,10 @@ cdef bint must_split(router, Job job, list named, bint selects) except -1:
     return False
 
 
-cdef int check_rights(client, Job job) except -1:
+cdef int check_rights(client, list queued) except -1:
     """Raise CommandError unless the client may still run all commands. A leader knows none of its users."""
     try:
-        for row, args in job.queued:
+        for row, args in queued:
             check_again(client, row, args)
     except CommandError as error:
         raise CommandError(f"EXECABORT Transaction discarded because of: {error.text}") from None
@@ -196,22 +195,22 @@ cdef object start_split(router, client, Job job, list named):
     return split.generator
 
 
-cdef int count_queued(client, Job job) except -1:
+cdef int count_queued(client, list queued) except -1:
     """Count the commands of a transaction like all others: at the node of their client."""
     cdef Command row
     cdef bint logs_all = client.node.traffic.slow_usec == 0        # the leader reports only longer times
-    for row, args in job.queued:
+    for row, args in queued:
         row.calls += 1
         if logs_all:
             client.node.note_slow(row, 0, args, client)
-    client.node.traffic.commands += len(job.queued)
+    client.node.traffic.commands += len(queued)
     return 0
 
 
 def count_outcome(Job job, then, reply, error):
     """Count the commands of a transaction and their errors, unless it was aborted."""
     if error is None and reply.startswith(b"*") and not reply.startswith(b"*-1"):
-        count_queued(job.home, job)
+        count_queued(job.home, job.queued)
         count_in_transaction(job.home.node, [row for row, _ in job.queued], reply)
     then(reply, error)
 

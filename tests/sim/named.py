@@ -22,6 +22,7 @@
     growth    the same, and hashes, large and with tiny pages
     transactions   banks and locks, which must be strictly serializable: see transactions/
     across    transactions across slots, beside plain commands of their keys: see across/
+    across-three  the same on three nodes, which share their read leases
     register  plain SETs beside logged commands of one key: see failover/register.py
     centres   the same in several data centres: see failover/centres.py
     bystanders   blocked clients get each element once while another node fails (waiting/bystanders.py)
@@ -76,7 +77,7 @@
 
 from functools import partial
 
-from tests.sim.across.scenario import across
+from tests.sim.across.scenario import across, across_three
 from tests.sim.cache.world import cache
 from tests.sim.changes import draw_changes
 from tests.sim.clock import stream
@@ -488,6 +489,7 @@ SCENARIOS["contended"] = contended
 SCENARIOS["linear"] = linear
 SCENARIOS["local-pushes"] = local_pushes
 SCENARIOS["across"] = across
+SCENARIOS["across-three"] = across_three
 SCENARIOS["cache"] = cache
 SCENARIOS["markers"] = markers
 SCENARIOS["clocks"] = clocks

@@ -159,8 +159,7 @@ class Attempt(Group):
 
     def may_skip_check(self, last: list[Part]) -> bool:
         """Marks show only when their entry is committed. Until then a client could overwrite one key of the
-        last job, and GET the old value of another. A transaction of one slot allows that, too, and one across
-        slots does so rather than starve."""
+        last job, and read the old value of another. A transaction allows that rather than starve."""
         shares = [share for part in last for share in part.shares if share.key]
         return (len(shares) == 1 or not any(share.has_effects for share in shares)
                 or self.transactions[0].failed_checks >= FAILED_CHECKS_MAX)

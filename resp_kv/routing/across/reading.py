@@ -2,6 +2,7 @@
 
 All partitions are read, and then asked whether their keys still have the same versions. If so, the keys had
 those together at the instant between the two rounds. No key may have expired before the last was read.
+One job that has read all keys is such an instant by itself.
 If that fails, the next try pins its keys (pins.py), and reads those again that have expired.
 """
 
@@ -23,7 +24,7 @@ class Reading(Group):
             return
         rest = [part for partition, part in self.parts.items() if partition not in self.last]
         last = [self.parts[partition] for partition in self.last]
-        jobs = 0
+        jobs = []
         for parts in (rest, last):
             yield (read := self.new_round(Step.READ, parts))
             if read.failures or read.objections:
@@ -33,28 +34,34 @@ class Reading(Group):
                     yield from self.wait_for_older(read)
                 return
             self.joined.take_looks(read.answers)
-            jobs = read.jobs
+            jobs.append(read.jobs)
         if (failure := self.refusal_of_replies()) is not None:
             self.unpin(self.parts)
             self.refuse(self.transactions, failure)
         elif not (yield from self.read_expired_again()):
             self.unpin(self.parts)
+        elif sum(jobs) == 1 and not self.pins and self.router.coordinator.leases.holder.wanted:
+            self.answer_all_but([])
         else:
-            is_instant = jobs == 1 and not self.joined.expired_reads(self.joined.time_ms)
+            is_instant = jobs[-1] == 1 and not self.joined.expired_reads(self.joined.time_ms)
             yield from self.validate(self.last if is_instant else [])
 
     def validate(self, unchecked: list[int]) -> Steps:
         """The `unchecked` partitions were read together after all others, which is such an instant."""
         yield (check := self.new_round(Step.VALIDATE, list(self.parts.values())))
         changed = [answer.partition for answer in check.objections if answer.partition not in unchecked]
-        outdated = set(self.using([*check.failures, *changed, *self.joined.expired_meanwhile()]))
+        self.answer_all_but([*check.failures, *changed])
+        if self.transactions[0].may_pin:
+            self.note_overwritten(changed)
+
+    def answer_all_but(self, failed: list[int]) -> None:
+        """Transactions with a key in one of these partitions, or with one that has expired, read again."""
+        outdated = set(self.using([*failed, *self.joined.expired_meanwhile()]))
         for transaction, reply in zip(self.transactions, self.joined.replies(), strict=True):
             if transaction in outdated:
                 transaction.readings += 1
             else:
                 transaction.answer(reply, None)
-        if self.transactions[0].may_pin:
-            self.note_overwritten(changed)
 
 
 def watch(router: Any, job: Any, stored: list[bytes], then: Then) -> Steps:

@@ -367,6 +367,7 @@ cdef class Pipeline:
     cdef bint open_leased(self, int database, bint readonly, Access access) except -1:
         """Return whether a read may be tried on `leased`, and make that ready for it."""
         cdef int level = 1 if readonly else self.read_level
+        self.coordinator.reads.is_cold = False
         if self.writing or self.alone or (self.is_serial(True) and (
                 access != READS_KEY or not serves_serial_plainly(self, database))):
             return False
@@ -394,13 +395,16 @@ cdef class Pipeline:
     cdef int get(self, int database, const char* key, Py_ssize_t key_bytes, int level, Form form) except -1:
         """Begin a GET or KV.GET that other nodes have to answer, and return its PlainOutcome.
 
-        `level` 0: that of the connection; 1 where it is READONLY, so that any node will do."""
+        `level` 0: that of the connection; 1 where it is READONLY, so that any node will do. If the try on
+        `leased` has only lacked a block, this node waits for its own disk."""
+        cdef bint is_cold = self.coordinator.reads.is_cold
         cdef PendingReply pending
         cdef bytes stored = stored_bytes(database, key, key_bytes)
         pending = pending_reply(self, form, READ_USE, False)
         if not self.may_read(stored) or not self.take(pending, stored):
             return self.hold_back(stored)
-        if level or form == AS_VERSIONS or not self.coordinator.consulting.ask(       # it shows no siblings
+        # The node that is consulted shows no siblings.
+        if level or is_cold or form == AS_VERSIONS or not self.coordinator.consulting.ask(
                 stored, self.read_level, self.read_timeout_ms, self.read_flags(), pending):
             self.coordinator.read(stored, level or self.read_level, self.read_timeout_ms, pending,
                                   self.read_flags())
@@ -509,7 +513,7 @@ cdef class Pipeline:
         cdef PendingReply pending = pending_reply(self, AS_BYTES, JOINED_USE, silent)
         pending.batch, pending.keys = batch, keys
         self.coordinator.roster.commands += 1
-        self.coordinator.roster.logged_commands += 1
+        self.coordinator.roster.count_logged(first_of(keys), True)
         if self.only_batch is None:
             self.enter_keys(pending)
         if touches_others and unit_of(first_of(keys)) < SLOTS:
@@ -655,8 +659,8 @@ cdef class Pipeline:
         pending.keys = key
         self.has_started = True
         self.coordinator.roster.commands += 1
-        self.coordinator.roster.logged_commands += (
-            pending.use >= SOLE_USE or not self.coordinator.roster.farthest_ms)
+        if key and (pending.use >= SOLE_USE or not self.coordinator.roster.farthest_ms):
+            self.coordinator.roster.count_logged(first_of(key), False)
         self.writing += pending.use != READ_USE
         self.replies.add(pending)
         return 1

@@ -12,6 +12,7 @@ import asyncio
 import logging
 import os
 import random
+from pathlib import Path
 
 from cluster.bus.wire import BadFrame
 from cluster.leases.limit import FILE as LEASE_LIMIT_FILE
@@ -55,6 +56,7 @@ from resp_kv.shell.expiry.markers import MarkerFilter
 from resp_kv.shell.folder_version import promised_version
 from resp_kv.shell.preflight import cannot_listen
 from resp_kv.shell.shipping.carrier import ShellCarrier
+from resp_kv.shell.sizing.cgroups import cpu_quota
 from resp_kv.shell.sockets.link import Link
 from resp_kv.shell.storage import set_aside
 from resp_kv.shell.storage.cluster_items import ClusterItemFilter
@@ -579,5 +581,5 @@ class ClusterShell(Events):
             hint_window_ms=get("hint-window") * 1000, hint_bytes_max=get("hint-bytes-max"),
             reviews_hints=True,
             journal_entries_max=get("conflict-journal-max-len"),
-            leader_affinity_rate=get("leader-affinity-rate"),
+            leader_affinity_rate=get("leader-affinity-rate"), cores=min(1.0, cpu_quota(Path("/")) or 1.0),
             repair=RepairOptions(interval_ms=get("repair-interval") * 1000).at_rate(get("repair-rate-limit")))

@@ -15,6 +15,8 @@ for an entry in flight, or for a step of a transaction (rounds.py). Seeds take t
     churn      the same, and members join, leave, die or are replaced
     distant    data centres are up to 300 ms apart. Half of the runs are calm, and the others like `three`
 
+The scenario `across-three` has the layouts that three nodes allow.
+
 In a quarter of the runs, some transactions have hundreds of keys that others keep setting (crowd.py).
 
 Quorums are strict, and one replica forgets at a time, as docs/guarantees.md demands for one slot. For the
@@ -37,6 +39,7 @@ from tests.sim.transactions.scenario import AMBUSHES
 
 LAYOUTS = ("calm", "dead", "three", "moves", "clean", "wipe", "three", "full", "dead", "five", "distant",
            "calm", "churn")
+LAYOUTS_OF_THREE = ("calm", "dead", "clean", "three", "three", "wipe", "full")
 STEPS = b"HOLD HOLD HOLD_FIRST CHECK DECIDE DECIDE COMMIT COMMIT ABORT VALIDATE".split()
 TARGETS = ("sender", "halfway", "leader")
 NODES = 5
@@ -70,14 +73,14 @@ class AcrossOptions(Options):
                 f"{self.crowd} further keys, {self.ambushes}")
 
 
-def across(seed, layout=None, mix=None, crowd=None):
+def across(seed, layout=None, mix=None, crowd=None, nodes=NODES):
     random, layout = stream(seed, "across"), layout or LAYOUTS[seed % len(LAYOUTS)]
     if crowd is None:
         crowd = 0 if mix else stream(seed, "crowded").choice((0,) * 6 + (100, 300))
     mix = mix or stream(seed, "mix").choice(list(MIXES))
     is_calm = layout in ("calm", "dead", "clean") or (layout == "distant" and random.random() < 0.5)
     drawn = draw_options(
-        seed, scenario="across", weather="calm" if is_calm else "storm", schedule=[], nodes=NODES,
+        seed, scenario="across", weather="calm" if is_calm else "storm", schedule=[], nodes=nodes,
         replicas=5 if layout == "five" else 3, clients=5, key_count=0, documents=0, sloppy=False,
         gossip=False, first_ms=FIRST_MS, last_ms=FIRST_MS + LOAD_MS, think_ms=300, idle_tick_ms=(50, 200),
         repair_interval_ms=random.choice((1500, 60_000, 60_000)), log_bytes=32 << 10, one_forgets=True,
@@ -101,6 +104,16 @@ def across(seed, layout=None, mix=None, crowd=None):
         draw_single_fault(options, random)
     else:
         draw_storm(options, random)
+    return options
+
+
+def across_three(seed):
+    """Each node has all keys, so it may answer a transaction that only reads under its leases."""
+    random = stream(seed, "across three")
+    options = across(seed, random.choice(LAYOUTS_OF_THREE), "lookups", crowd=0, nodes=3)
+    options.places, options.moves, options.sharing = (), (), True
+    options.think_ms = random.choice((30, 100))
+    options.has_one_slot = random.random() < 0.25
     return options
 
 
@@ -176,4 +189,4 @@ def draw_full_disks(options, random):
     options.ambushes = options.ambushes[:random.randrange(2)]
     options.schedule = sorted(options.schedule[:1] + [
         Fault(at_ms + random.choice((0, 5, 50)), "full", (node,), random.choice((300, 700, 1500)))
-        for node in random.sample(range(NODES), random.randint(1, NODES))])
+        for node in random.sample(range(options.nodes), random.randint(1, options.nodes))])

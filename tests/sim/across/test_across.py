@@ -6,10 +6,10 @@ import pytest
 
 from resp_kv.routing.across.pins import Pins
 from resp_kv.routing.across.scheduler import Scheduler
-from tests.sim.across.scenario import LAYOUTS, across
+from tests.sim.across.scenario import LAYOUTS, across, across_three
 from tests.sim.history import OK
 from tests.sim.run import digest_of, run_many
-from tests.sim.search import calls, passed, shows
+from tests.sim.search import calls, marks, passed, shows
 
 
 @pytest.mark.parametrize("layout", [pytest.param(layout, marks=[pytest.mark.slow] * (layout != "dead"))
@@ -17,6 +17,13 @@ from tests.sim.search import calls, passed, shows
 def test_a_history_is_strictly_serializable(search, layout):
     search.reach(lambda seed: across(seed, layout, "transfers"), shows(lambda world: sum(
         one.is_across and one.result == OK for one in world.operations if one.writes) >= 5))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_stormy", [False, True])
+def test_so_is_one_with_transactions_that_are_read_under_leases(search, is_stormy):
+    search.reach(lambda seed: options if (options := across_three(seed)).is_stormy == is_stormy else None,
+                 marks("a transaction across slots is read under leases"))
 
 
 @pytest.mark.slow

@@ -40,6 +40,7 @@ MIXES = {                                  # the weights of these; a narrow race
     "watches": (2, 1, 1, 1, 1, 7, 2, 0),
     "deadlines": (4, 2, 1, 2, 4, 1, 2, 0),
 }
+LOOKUPS = (1, 1, 1, 2, 1, 0, 20, 0)        # keys are often settled, so that read leases suffice
 
 
 class Workload(workload.Workload):
@@ -61,7 +62,7 @@ class Workload(workload.Workload):
         random = self.random
         if random.random() < self.options.flushing:
             return iter([[self.alone(("FLUSHDB",))]])
-        weights = MIXES[self.options.mix]
+        weights = LOOKUPS if self.options.mix == "lookups" else MIXES[self.options.mix]
         return getattr(self, random.choices(DIALOGUES, weights)[0])()
 
     def audit(self):

@@ -26,9 +26,7 @@ MISSED = "MISSED"
 
 def main() -> None:
     options = parse_options()
-    baseline = Path(options.baseline).resolve()
-    if not baseline.is_dir():
-        baseline = tree(REPOSITORY / "build" / "baselines", options.baseline)
+    baseline = built(options.baseline)
     is_missed = False
     with TemporaryDirectory() as folder:
         generator = Generator(Path(folder))
@@ -42,6 +40,12 @@ def main() -> None:
                     print(line, flush=True)
                     is_missed |= MISSED in line
     sys.exit(is_missed)
+
+
+def built(baseline: str) -> Path:
+    """Return the folder of a clone, or of a revision, which is compiled the first time."""
+    folder = Path(baseline).resolve()
+    return folder if folder.is_dir() else tree(REPOSITORY / "build" / "baselines", baseline)
 
 
 def parse_options() -> argparse.Namespace:

@@ -122,9 +122,11 @@ def started(tree: Path, wrapper: Callable[[Path], tuple[str, ...]]) -> Iterator[
 
 
 def warm_up(clients: list[Any], row: Row) -> None:
+    """It ends with most keys, so that each partition has its final leader."""
     end_s = time.monotonic() + WARM_UP_S
     while time.monotonic() < end_s:
         send(clients, row, len(clients))
+    send(clients, row._replace(depth=KEYS // 2, is_transaction=False), len(clients))
 
 
 def send(clients: list[Any], row: Row, pipelines: int) -> None:

@@ -3,6 +3,7 @@ from libc.stdint cimport uint32_t, uint64_t
 
 
 cdef class LoggedExecution(Execution):
+    cdef dict tied_keys                    # of the run that is about to be handed over: see ties.pyx
     cdef uint64_t term                 # in which it has read
     cdef uint64_t entry_id             # the number of the request of its first entry, or 0
     cdef list changes                  # that it has proposed

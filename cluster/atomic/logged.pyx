@@ -12,6 +12,7 @@ from cluster.atomic.execution cimport (
 from cluster.atomic.locks cimport Locks
 from cluster.atomic.seen_writes cimport log_seen_writes, note_logged
 from cluster.atomic.task cimport Levels
+from cluster.atomic.ties cimport keys_to_tie, tie
 from cluster.bus.key_filter cimport filter_of
 from cluster.bus.results cimport SUCCESS
 from cluster.bus.roster cimport Roster
@@ -210,6 +211,7 @@ cdef class LoggedExecution(Execution):
         if not self.still_leads(0):
             self.restart()
         else:
+            self.tied_keys = None if self.view.reads.read_staged is None else keys_to_tie(self)
             self.view.end([])
             self.submit(None, self.levels.read_timeout_ms)
         return 0
@@ -233,6 +235,7 @@ cdef class LoggedExecution(Execution):
             self.view.end(changes)
             if self.task.is_noted:
                 self.task.before_write(self.reply)
+            self.tied_keys = keys_to_tie(self)
             self.view.drop_states()
         except (WriteRefused, DamagedStore) as error:
             self.step_aside(error, True)
@@ -245,13 +248,16 @@ cdef class LoggedExecution(Execution):
     cdef int submit(self, list changes, uint32_t timeout_ms) except -1:
         """Hand its writes, or None, to the leader, and let the next command have its keys."""
         cdef uint64_t term = self.term
+        cdef dict tied_keys = self.tied_keys
         self.check_may_run()
-        self.changes = changes
+        self.changes, self.tied_keys = changes, None
         self.may_take_effect = changes is not None and type(self.levels) is not ReadingLevels
         if self.timer is None and timeout_ms < self.coordinator.defaults.write_timeout_ms:
             self.timer = self.coordinator.env.call_later(timeout_ms, partial(self.run_late, timeout_ms))
         self.entry_id = self.coordinator.requests.next_id + 1 if changes is not None else 0
         self.hand_over(changes, timeout_ms)
+        if tied_keys is not None:
+            tie(self, tied_keys)
         if self.term == term:              # otherwise it has begun again meanwhile
             self.unlock()
         return 0

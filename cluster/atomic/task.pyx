@@ -58,6 +58,10 @@ cdef class Task(Sink):
         """Return whether it releases the keys of a transaction, which this node's limits must not prevent."""
         return False
 
+    def joins_keys(self):
+        """Return whether one of its commands or transactions may use several keys."""
+        return True
+
     def passes_pins(self):
         """Return whether it is a step of a transaction, which has its own rules for pinned keys."""
         return False

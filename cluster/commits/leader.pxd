@@ -92,7 +92,7 @@ cdef class Entry(Course):
     cdef Py_ssize_t size                   # of these
     cdef dict patches                      # index among them -> patch, or None (patched_entries.pyx)
     cdef Py_ssize_t staged_count           # the rest are items, which their WorkingCopy shows to commands
-    cdef list tied_keys                    # those of spread databases, if it has several; else None
+    cdef list tied_keys                    # see Leader.tie, or None
     cdef uint64_t began_ms
     cdef uint64_t proposed_hlc             # later entries have only later stamps
     cdef uint64_t granted_ms               # the shortest leader lease among the answers so far, or 0

@@ -38,7 +38,7 @@ from cluster.commits.entries cimport BodyWriter, new_writer
 from cluster.commits.patched_entries cimport (
     LongValue, find_patch, is_changed_value, is_long, long_values, patched_body)
 from cluster.leases.grants cimport held_ms, length_in
-from cluster.placement.keys cimport DATABASE_AT, WHOLE, is_item_database, owner_of
+from cluster.placement.keys cimport DATABASE_AT, WHOLE, owner_of
 from cluster.quorum.need cimport bits
 from cluster.quorum.tally cimport Tally
 from cluster.requests.coordinator cimport Coordinator
@@ -129,6 +129,8 @@ cdef class Leader:
             except StoreError:
                 self.term = 0
                 raise
+            if len(tail) > 1:
+                self.tie([change.key for change in tail if change.key[DATABASE_AT] < WHOLE])
 
     def establish(self):
         """Complete an entry in this term, then resign. Raises StoreError."""
@@ -220,6 +222,16 @@ cdef class Leader:
             return proposer.decided(self, COMMITTED, None)
         return (<Entry>self.queue[-1]).add_reader(proposer)
 
+    def tie(self, keys):
+        """Send plain writes of these stored keys through the log until the entries in flight have ended
+        (atomic/ties.pyx)."""
+        if not self.queue or self.log.is_local or not self.settled.is_required:
+            return
+        cdef Entry last = self.queue[-1]
+        last.tied_keys = last.tied_keys or []
+        last.tied_keys.extend(keys)
+        self.writes.replica.tied.update(dict.fromkeys(keys, last))
+
     # -- the entries in flight ----------------------------------------------------------------
 
     cdef int make_request(self, Entry entry, uint32_t timeout_ms) except -1:
@@ -247,8 +259,6 @@ cdef class Leader:
                 break
             self.staged[change.key] = change
             entry.staged_count += 1
-        if entry.staged_count > 1 and self.settled.is_required and not self.log.is_local:
-            tie_keys(entry)
         if flush_records_in(entry, self.is_recovering):
             self.flush = entry
         self.writes.replica.staged_entries += 1
@@ -835,28 +845,6 @@ cdef uint64_t end_of_whole_ms(Entry entry, int position) except? 0:
     cdef Environment env = entry.leader.env
     cdef uint64_t lag_ms = 0 if entry.plan.near >> position & 1 else env.steady_ms() - entry.began_ms
     return env.monotonic_ms + WHOLE_MS + lag_ms
-
-
-cdef int tie_keys(Entry entry) except -1:
-    """Send plain writes through the log while an entry has several keys of clients (storage/replica.pyx)."""
-    cdef Version change
-    cdef bytes first = None
-    cdef Py_ssize_t at
-    cdef int database
-    for at in range(entry.staged_count):
-        change = entry.changes[at]
-        database = <uint8_t>change.key[DATABASE_AT]
-        if database >= WHOLE or is_item_database(database):
-            continue
-        if first is None:
-            first = change.key
-        elif entry.tied_keys is None:
-            entry.tied_keys = [first, change.key]
-        else:
-            entry.tied_keys.append(change.key)
-    for key in entry.tied_keys or ():
-        entry.leader.writes.replica.tied[key] = entry
-    return 0
 
 
 cdef list flush_records_in(Entry entry, bint looks_at_all):

@@ -48,7 +48,7 @@ cdef class Replica(ChangedKeys):
     cdef bint is_old                       # the version that is being applied is such a write
     cdef Py_ssize_t staged_entries         # of all these logs
     cdef readonly dict pinned              # stored key -> its Pin (resp_kv/routing/across/pins.py)
-    cdef dict tied                         # stored key -> the last Entry in flight that has other keys, too
+    cdef dict tied                         # stored key -> the Entry that it is tied to (atomic/ties.pyx)
     cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row, bint is_awaited) except -1
     cdef int note_arrival(self, const Row* row) except -1
     cdef int apply_awaited(self, const char* key, uint32_t key_bytes, const Row* row,

@@ -18,9 +18,8 @@ itself: docs/decisions/0008-merge-on-write.md says why.
 
 A blind write that is merged under a logged command's version is lost, although that command has not seen it.
 So while its client waits it is declined instead (`apply_awaited`), and its coordinator stamps it again.
-The same answer sends it through the log while a transaction has pinned its key, or while its key is *tied*:
-an entry in flight writes that together with others. The write would follow that entry, so its client must
-not get a reply and then read the old value of one of those others.
+The same answer sends it through the log while a transaction has pinned its key, or that is tied to an
+entry in flight (atomic/ties.pyx).
 
 **What was purged stays away.** Once all replicas of a partition are proved to have everything below its
 *line* (watermarks.py), tombstones below it may be thrown away. A version below the line whose key is not

@@ -59,6 +59,7 @@ WORLDS = {"waiting": WaitingWorld, "transactions": BankWorld, "failover": Failov
           "whole-rot": WholeWorld, "bystanders": BystanderWorld, "whole-disk": WholeDiskWorld,
           "bank-disk": BankDiskWorld, "watches": WatchWorld, "messages": MessageWorld,
           "revoked": RevokedWorld, "local-pushes": LocalPushWorld, "across": AcrossWorld,
+          "across-three": AcrossWorld,
           "cache": CacheWorld}
 AROUND_MS = 400
 TASKS_A_PROCESS = 64            # of eight seeds; now and then a crashed node is still not freed

@@ -72,6 +72,10 @@ cdef class StepJob(Job):
     def pins_keys(self):
         return self.step in (HOLD, READ, PIN) and (<Part>self.requests[0]).pins
 
+    def joins_keys(self):
+        """Once an attempt is past its holds, complete marks stand in for ties."""
+        return self.step in (HOLD, HOLD_FIRST, READ)
+
     def passes_pins(self):
         return True
 

@@ -317,6 +317,13 @@ cdef class BatchJob(Job):
     cdef Access access(self) except *:
         return OVERWRITES if self.is_all_blind else UPDATES
 
+    def joins_keys(self):
+        cdef const Line* line
+        for line in self.lines[:self.line_count]:
+            if line.row == NULL or (<Command>line.row).route != ONE_KEY:
+                return True
+        return False
+
     cdef bint is_single(self) except -1:
         return self.count == 1 and not self.is_transaction
 

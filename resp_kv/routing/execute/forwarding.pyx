@@ -462,6 +462,9 @@ cdef class RoutedJob(Task):
     def ends_transaction(self):
         return self.job.ends_transaction()
 
+    def joins_keys(self):
+        return self.job.joins_keys()
+
     def passes_pins(self):
         return self.job.passes_pins()
 

@@ -14,7 +14,7 @@ from posix.strings cimport strcasecmp
 from resp_kv.commands.hot_keys.counter cimport KeyCounter
 from resp_kv.commands.messages.report cimport begin_report
 from resp_kv.commands.row cimport (
-    BLIND, BY_SHA, CONDITIONAL, DECIDES, FLUSH, SCRIPT, SORT, TWO_DATABASES, VERSIONED, WATCH)
+    BLIND, BY_SHA, CONDITIONAL, DECIDES, FLUSH, ONE_KEY, SCRIPT, SORT, TWO_DATABASES, VERSIONED, WATCH)
 from resp_kv.resp.encoding cimport write_command
 from resp_kv.resp.numbers cimport write_number
 from resp_kv.routing.access cimport OVERWRITES, READS_KEY, READS_KEYS, READS_VERSIONS, UPDATES
@@ -122,6 +122,10 @@ cdef class Job:
     def ends_transaction(self):
         """Answer for Task.ends_transaction."""
         return False
+
+    def joins_keys(self):
+        """Answer for Task.joins_keys."""
+        return self.row is None or self.row.route != ONE_KEY
 
     def passes_pins(self):
         """Answer for Task.passes_pins."""

@@ -1,10 +1,17 @@
-"""A plain SET does not overtake an entry in flight that writes its key together with others."""
+"""A plain SET does not overtake a command in flight that has used its key together with others."""
 
 import pytest
 
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes
 
-WRITERS = {"transaction": ("MULTI", "SET {t}a 1", "SET {t}b 1", "EXEC"), "MSET": ("MSET {t}a 1 {t}b 1",)}
+SCRIPT = "redis.call('GET', '{t}a') return redis.call('SET', KEYS[1], 1)"
+WRITERS = {
+    "transaction": ("MULTI", "SET {t}a 1", "SET {t}b 1", "EXEC"),
+    "MSET": ("MSET {t}a 1 {t}b 1",),
+    "reading transaction": ("MULTI", "GET {t}a", "SET {t}b 1", "EXEC"),
+    "watch": ("WATCH {t}a", "MULTI", "SET {t}b 1", "EXEC"),
+    "script with a key that it does not name": (("EVAL", SCRIPT, 1, "{t}b"),),
+}
 
 
 @pytest.fixture
@@ -40,6 +47,17 @@ def test_no_client_reads_an_old_value_after_a_set_that_follows_the_entry(nodes, 
     nodes.finish(together)
     assert nodes.finish(plain) == b"OK"
     assert nodes.ask(1, "MGET {t}a {t}b") == [b"2", b"1"]
+
+
+def test_nor_after_one_that_follows_a_reader_of_the_entry(nodes):
+    begin_unsent(nodes, "INCR {t}b")
+    reader = nodes.begin(0, ("EVAL", "return redis.call('MGET', KEYS[1], KEYS[2])", 2, "{t}a", "{t}b"))
+    assert not reader.is_done()
+    plain = nodes.begin(0, "SET {t}a 2")
+    assert not plain.is_done() or nodes.ask(0, "GET {t}b") == b"1"
+    nodes.lose_frames()
+    nodes.deliver_late(list(nodes.lost))
+    assert (nodes.finish(reader), nodes.finish(plain)) == ([b"0", b"1"], b"OK")
 
 
 def test_a_set_does_not_wait_for_an_entry_with_only_its_key(nodes):

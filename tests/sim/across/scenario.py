@@ -111,7 +111,7 @@ def across_three(seed):
     """Each node has all keys, so it may answer a transaction that only reads under its leases."""
     random = stream(seed, "across three")
     options = across(seed, random.choice(LAYOUTS_OF_THREE), "lookups", crowd=0, nodes=3)
-    options.places, options.moves, options.sharing = (), (), True
+    options.scenario, options.places, options.moves, options.sharing = "across-three", (), (), True
     options.think_ms = random.choice((30, 100))
     options.has_one_slot = random.random() < 0.25
     return options

@@ -40,6 +40,11 @@ def test_watches_and_deadlines_outlast_long_waits(seed):
 
 
 @pytest.mark.slow
+def test_a_set_does_not_overtake_a_transaction_that_has_read_its_key():
+    passed(across_three(41150))
+
+
+@pytest.mark.slow
 def test_a_step_that_reaches_a_former_replica_is_sent_again():
     assert not passed(across(990236)).failed
 

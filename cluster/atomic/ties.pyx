@@ -3,7 +3,8 @@
 A plain SET of one of them would follow that command. If it were acknowledged, its client could go on to read
 another key that the command has written, or has read from an entry in flight, and get the older value. No
 order explains that. So these keys are *tied* to the last entry of their log, and until that is complete the
-leader's replica sends their plain writes through the log (storage/replica.pyx).
+leader's replica sends their plain writes through the log (storage/replica.pyx). The expiry of such a key
+is not shown before then either (settling/settled.pyx).
 """
 
 from cluster.commits.leader cimport Leader

@@ -176,8 +176,8 @@ cdef inline uint64_t logged_until(Settled settled, int partition) noexcept:
 
 
 cdef bint is_expiry_open(Settled settled, Plan plan, int level, bytes key, const Row* row) except -1:
-    """Return whether a command that ran before a record's deadline may still renew it. At SERIAL, no key
-    may return at a node whose clock is behind either."""
+    """Return whether a command that ran before a record's deadline may still renew it, or is in flight with
+    other keys. At SERIAL, no key may return at a node whose clock is behind either."""
     cdef uint64_t deadline_ms = deadline_or_never(row.expiry), now_ms = settled.clock.now_ms
     cdef uint64_t margin_ms = 2 * settled.clock.drift_ms_max
     cdef int leader
@@ -188,7 +188,9 @@ cdef bint is_expiry_open(Settled settled, Plan plan, int level, bytes key, const
     if plan.mine < 0:
         return True
     leader = settled.grantor.given[plan.partition].leaders[0]
-    return settled.replica.staged_hlc(key) != 0 if leader == settled.roster.me + 1 else leader != 0
+    if leader != settled.roster.me + 1:
+        return leader != 0
+    return settled.replica.staged_hlc(key) != 0 or key in settled.replica.tied
 
 
 cdef inline uint64_t digest_of(const char* key, uint32_t size, uint64_t hlc, uint64_t actor) noexcept:

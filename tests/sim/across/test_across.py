@@ -40,8 +40,9 @@ def test_watches_and_deadlines_outlast_long_waits(seed):
 
 
 @pytest.mark.slow
-def test_a_set_does_not_overtake_a_transaction_that_has_read_its_key():
-    passed(across_three(41150))
+@pytest.mark.parametrize("seed", [41150, 45088], ids=["SET", "expiry"])
+def test_nothing_overtakes_a_transaction_that_has_read_its_key(seed):
+    passed(across_three(seed))
 
 
 @pytest.mark.slow

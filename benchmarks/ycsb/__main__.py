@@ -28,7 +28,7 @@ from benchmarks.ycsb.measure import Run, measure
 from benchmarks.ycsb.report import BASELINE_VERSION, report
 from benchmarks.ycsb.stores import BASELINE, STORES, started
 
-BASELINE_COMMIT = "c2faaff0"
+BASELINE_COMMIT = "9b1d401b"
 FULL = Size(keys=600_000, rate=3000, turns=5, turn_seconds=2.5, warm_up_seconds=8)
 SHORT = Size(keys=20_000, rate=3000, turns=3, turn_seconds=1, warm_up_seconds=3)
 

@@ -1,7 +1,7 @@
 """The figures as Markdown, and the goals.
 
-A goal is a ratio to Kvrocks. Such ratios depend on the machine, so each goal is also given as the improvement
-over 0.4.0 that it meant on the machine where it was set.
+A goal is a ratio to Kvrocks. Such ratios depend on the machine, so the newer goals are also given as the
+improvement over 0.5.0 that they meant on the machine where they were set.
 """
 
 from collections.abc import Iterator, Sequence
@@ -10,11 +10,21 @@ from typing import NamedTuple
 
 from benchmarks.levels.table import figure
 from benchmarks.sustained.setups import KVROCKS
-from benchmarks.ycsb.loads import FULL_SPEED, PLAIN, WORKLOADS, Load
+from benchmarks.ycsb.loads import (
+    BURSTS,
+    COLD_BURSTS,
+    FULL_SPEED,
+    HASH_BURSTS,
+    LONG_BURSTS,
+    PLAIN,
+    WORKLOADS,
+    Load,
+    Variant,
+)
 from benchmarks.ycsb.measure import Run
 from benchmarks.ycsb.stores import BASELINE, CURRENT
 
-BASELINE_VERSION = "0.4.0"
+BASELINE_VERSION = "0.5.0"
 TABLES = {"cpu_us": "CPU of all processes, µs an operation", "p50_ms": "p50, ms", "p99_ms": "p99, ms",
           "rate": "operations a second"}
 STANDARD = [Load(workload, PLAIN) for workload in WORKLOADS]
@@ -24,17 +34,25 @@ class Goal(NamedTuple):
     title: str
     field: str                 # of Figures
     loads: Sequence[Load]
-    baseline_ratio: float      # of 0.4.0 to Kvrocks, where the goal was set
     wanted_ratio: float
+    baseline_ratio: float | None = None        # of 0.5.0 to Kvrocks, where the goal was set
+
+
+def all_workloads(variant: Variant, baseline_ratio: float, wanted_ratio: float) -> Goal:
+    return Goal(f"CPU of {', '.join(variant.workloads)} {variant.title}", "cpu_us",
+                [Load(workload, variant) for workload in variant.workloads], wanted_ratio, baseline_ratio)
 
 
 GOALS = (
-    Goal("CPU of A, B, C and F, geometric mean", "cpu_us", STANDARD, 2.2, 1.3),
-    Goal("CPU of B", "cpu_us", [Load("B", PLAIN)], 2.6, 1.4),
-    Goal("CPU of C", "cpu_us", [Load("C", PLAIN)], 2.9, 1.2),
-    Goal("CPU of A at full speed", "cpu_us", [Load("A", FULL_SPEED)], 1.2, 0.9),
-    # 0.4.0 had 3 to 5 times the p99 of Kvrocks.
-    *(Goal(f"p99 of {load.title}", "p99_ms", [load], 4, 1.5) for load in STANDARD),
+    Goal("CPU of A, B, C and F, geometric mean", "cpu_us", STANDARD, 1.3),
+    Goal("CPU of B", "cpu_us", [Load("B", PLAIN)], 1.4),
+    Goal("CPU of C", "cpu_us", [Load("C", PLAIN)], 1.2),
+    Goal("CPU of A at full speed", "cpu_us", [Load("A", FULL_SPEED)], 0.9),
+    *(Goal(f"p99 of {load.title}", "p99_ms", [load], 1.5) for load in STANDARD),
+    all_workloads(BURSTS, 1.5, 1.1),
+    all_workloads(COLD_BURSTS, 1.6, 1.2),
+    all_workloads(LONG_BURSTS, 1.2, 1.0),
+    all_workloads(HASH_BURSTS, 1.7, 1.3),
 )
 
 
@@ -83,8 +101,10 @@ def goals(runs: dict[str, Run]) -> Iterator[str]:
     yield f"| figure | Kvrocks = 1 | goal | | {BASELINE_VERSION} = 1 | goal | |"
     yield "| --- |" + " ---: | ---: | --- |" * 2
     for goal in measured:
-        yield (f"| {goal.title} | {judge(goal, current, runs.get(KVROCKS), goal.wanted_ratio)} | "
-               f"{judge(goal, current, baseline, goal.wanted_ratio / goal.baseline_ratio)} |")
+        improvement = "| |" if goal.baseline_ratio is None else judge(
+            goal, current, baseline, goal.wanted_ratio / goal.baseline_ratio)
+        beside_peer = judge(goal, current, runs.get(KVROCKS), goal.wanted_ratio)
+        yield f"| {goal.title} | {beside_peer} | {improvement} |"
     yield ""
 
 

@@ -132,8 +132,10 @@ class Affinity:
         return self.counts.commands >= DOMINANCE * self.elsewhere()
 
     def is_bottleneck(self) -> bool:
-        """Return whether this node has no time left, and works for the clients of others."""
-        return self.consolidation.is_saturated() and not self.is_dominant()
+        """Return whether this node has no time left, and runs commands for the clients of others that could
+        be spread. A whole database has one leader in any case."""
+        return (self.consolidation.is_saturated() and self.consolidation.is_possible()
+                and self.counts.ordered >= NOISE and not self.is_dominant())
 
     def elsewhere(self) -> int:
         return sum(report.commands for report in self.recent_reports())

@@ -25,6 +25,7 @@ from benchmarks.across.measure import (
     two_clusters,
 )
 from benchmarks.cluster.stores import NODES
+from benchmarks.families.choice import check_choice
 from benchmarks.families.generator import Generator
 from benchmarks.memory.cases import peak_mb
 
@@ -57,14 +58,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--one-node", dest="client_nodes", action="store_const", const=1, default=NODES,
                         help="measure the CPU with all clients at one node, instead of at each in turn")
     options = parser.parse_args()
-    if options.rounds < 1 or options.seconds <= 0:
-        parser.error("--rounds and --seconds must be above 0")
-    names = [*(load.name for load in LOADS), *TABLES]
-    try:
-        if not any(re.search(options.only, name) for name in names):
-            parser.error(f"--only matches none of: {'; '.join(names)}")
-    except re.error as error:
-        parser.error(f"--only is no regular expression: {error}")
+    check_choice(parser, options, [*(load.name for load in LOADS), *TABLES])
     return options
 
 

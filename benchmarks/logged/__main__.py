@@ -15,12 +15,13 @@ from pathlib import Path
 from statistics import geometric_mean
 from tempfile import TemporaryDirectory
 
+from benchmarks.families.choice import check_choice
 from benchmarks.families.generator import Generator
 from benchmarks.logged.loads import GOALS, Goal, Load
 from benchmarks.logged.measure import Nodes, filled_nodes, median_cpu_us
-from benchmarks.server.revisions import REPOSITORY, tree
+from benchmarks.server.baseline import BASELINE_COMMIT, built
+from benchmarks.server.revisions import REPOSITORY
 
-BASELINE_COMMIT = "9b1d401b"
 MISSED = "MISSED"
 
 
@@ -42,12 +43,6 @@ def main() -> None:
     sys.exit(is_missed)
 
 
-def built(baseline: str) -> Path:
-    """Return the folder of a clone, or of a revision, which is compiled the first time."""
-    folder = Path(baseline).resolve()
-    return folder if folder.is_dir() else tree(REPOSITORY / "build" / "baselines", baseline)
-
-
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="benchmarks.logged", description=__doc__)
     parser.add_argument("--only", default="", metavar="REGEX", help="the rows whose names match")
@@ -56,14 +51,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--baseline", default=BASELINE_COMMIT, metavar="FOLDER",
                         help="a built clone, or a revision to build; by default that of 0.5.0")
     options = parser.parse_args()
-    if options.rounds < 1 or options.seconds <= 0:
-        parser.error("--rounds and --seconds must be above 0")
-    names = [row.load.name for goal in GOALS for row in goal.rows]
-    try:
-        if not any(re.search(options.only, name) for name in names):
-            parser.error(f"--only matches none of: {'; '.join(names)}")
-    except re.error as error:
-        parser.error(f"--only is no regular expression: {error}")
+    check_choice(parser, options, [row.load.name for goal in GOALS for row in goal.rows])
     return options
 
 

@@ -20,9 +20,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
-from benchmarks.logged.__main__ import BASELINE_COMMIT, built
 from benchmarks.nodes.kinds import OF_REQUESTS
 from benchmarks.nodes.measure import TappedCluster
+from benchmarks.server.baseline import BASELINE_COMMIT, built
 from benchmarks.server.revisions import REPOSITORY
 
 SOURCE = Path(__file__).with_name("calls.c")

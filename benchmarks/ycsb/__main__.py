@@ -18,7 +18,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from benchmarks.cluster.stores import NODES
-from benchmarks.server.revisions import REPOSITORY, tree
+from benchmarks.server.baseline import BASELINE_COMMIT, built
+from benchmarks.server.revisions import REPOSITORY
 from benchmarks.sustained.__main__ import DEFAULT_FOLDER
 from benchmarks.sustained.setups import KVROCKS, Settings
 from benchmarks.transfer.peers import find_kvrocks
@@ -28,7 +29,6 @@ from benchmarks.ycsb.measure import Run, measure
 from benchmarks.ycsb.report import BASELINE_VERSION, report
 from benchmarks.ycsb.stores import BASELINE, STORES, started
 
-BASELINE_COMMIT = "9b1d401b"
 FULL = Size(keys=600_000, rate=3000, turns=5, turn_seconds=2.5, warm_up_seconds=8)
 SHORT = Size(keys=20_000, rate=3000, turns=3, turn_seconds=1, warm_up_seconds=3)
 
@@ -64,10 +64,7 @@ def settings_of(name: str, options: argparse.Namespace) -> Settings:
     port = options.port + NODES * options.only.index(name)
     if name != BASELINE:
         return Settings(port, options.memory_mb, REPOSITORY, options.directives, options.kvrocks)
-    clone = Path(options.baseline).resolve()
-    if not clone.is_dir():
-        clone = tree(REPOSITORY / "build" / "baselines", options.baseline)
-    return Settings(port, options.memory_mb, clone, (), options.kvrocks)
+    return Settings(port, options.memory_mb, built(options.baseline), (), options.kvrocks)
 
 
 def parse_options() -> argparse.Namespace:

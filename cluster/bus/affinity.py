@@ -117,7 +117,7 @@ class Affinity:
         busiest = max((report.commands for report in self.recent_reports()), default=0)
         return (self.counts.ordered >= self.rate_min * SECONDS_COUNTED and self.may_consolidate()
                 and self.counts.commands >= BUSIEST_SHARE * busiest
-                and self.consolidation.may_carry(self.counts.commands + self.elsewhere()))
+                and self.consolidation.may_carry(self.everywhere()))
 
     def may_consolidate(self) -> bool:
         """Clients that follow the slot map would all be forwarded, so they have to be few."""
@@ -137,6 +137,9 @@ class Affinity:
         return (self.consolidation.is_saturated() and self.consolidation.is_possible()
                 and self.counts.ordered >= NOISE and not self.is_dominant())
 
+    def everywhere(self) -> float:
+        return self.counts.commands + self.elsewhere()
+
     def elsewhere(self) -> int:
         return sum(report.commands for report in self.recent_reports())
 
@@ -147,7 +150,7 @@ class Affinity:
         """Make or end this node's claim. The others hear of it before any request that follows from it."""
         was_saturated = not is_favoured and self.is_bottleneck()
         if was_saturated:
-            self.consolidation.note_saturation(self.counts.commands + self.elsewhere())
+            self.consolidation.note_saturation(self.everywhere())
         self.hand_over(self.roster.me if is_favoured else -1)
         self.report(WAS_SATURATED * was_saturated)
 
@@ -169,7 +172,7 @@ class Affinity:
         favoured = self.roster.favoured
         self.reports[member] = Report(commands, self.env.steady_ms(), bool(flags & IGNORES_SLOTS))
         if flags & WAS_SATURATED:
-            self.consolidation.note_saturation(self.counts.commands + self.elsewhere())
+            self.consolidation.note_saturation(self.everywhere())
         if not flags & CLAIMS:
             if member == favoured:
                 self.hand_over(-1)

@@ -43,7 +43,8 @@ cdef bint exec_under_leases(Connection c, router) except -1:
     is done. Raises CommandError if the client may no longer run the commands, or is redirected."""
     cdef Transaction transaction = c.current_transaction
     cdef int slot
-    if transaction is None or not (only_reads_keys(transaction) and may_read_alone(c)):
+    if transaction is None or c.keyspace.database >= WHOLE or not (
+            only_reads_keys(transaction) and may_read_alone(c)):
         return False
     try:
         if c.restricted:
@@ -87,7 +88,7 @@ cdef bint may_read_alone(Connection c) except -1:
         return False
     if pipeline.checked_slots and pipeline.redirection.order is not None:      # it might overtake a MOVED one
         return False
-    return (c.keyspace.database < WHOLE and roster.reads_all and pipeline.coordinator.settled.is_required
+    return (roster.reads_all and pipeline.coordinator.settled.is_required
             and level == pipeline.write_level and level in (QUORUM, LOCAL_QUORUM)
             and roster.has_one_log(roster.plans[0], level))
 

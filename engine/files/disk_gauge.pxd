@@ -1,4 +1,5 @@
 from engine.files.disk cimport File
+from engine.files.disk_wait cimport BriefWait
 from libc.stdint cimport uint64_t
 
 cpdef enum:
@@ -21,6 +22,7 @@ cdef class DiskGauge:
     cdef Call[CALLS_MAX] calls         # the first slot is the owner's
     cdef uint64_t[3] owner_waited_ms   # by operation: its longest call since the last look
     cdef readonly dict errors
+    cdef readonly BriefWait brief_wait
     cdef public bint refuses_reads, is_usually_slow
     cdef public uint64_t patience_ms
     cdef Call* begin(self, int operation, uint64_t grace_ms) noexcept nogil

@@ -1,9 +1,12 @@
+from engine.files.disk_wait import BriefWait
+
 READ: int
 WRITE: int
 SYNC: int
 
 class DiskGauge:
     errors: dict[tuple[int, str, int, int], int]
+    brief_wait: BriefWait
     refuses_reads: bool
     is_usually_slow: bool
     patience_ms: int

@@ -48,10 +48,12 @@ cdef class DiskGauge:
 
     `errors` is {(operation, path, offset, count): errno}. An entry stays until the owner removes it.
     Two fields are for those who watch the owner: one of its calls is no hang for `patience_ms`, and nor is a
-    row of slow ones if the disk `is_usually_slow`."""
+    row of slow ones if the disk `is_usually_slow`. Its reads may wait briefly if it allows that to
+    `brief_wait`."""
 
     def __init__(self):
         self.errors, self.patience_ms = {}, PATIENCE_MS
+        self.brief_wait = BriefWait()
         self.calls[0].thread = pthread_self()
 
     cdef Call* begin(self, int operation, uint64_t grace_ms) noexcept nogil:
@@ -166,8 +168,12 @@ cdef class GaugedFile(File):
         if self.gauge.refuses_reads:
             return -1
         cdef Call* call = self.gauge.begin(READ, 0)
+        cdef int64_t got
         try:
-            return File.read_nowait(self, out, count, offset)
+            got = File.read_nowait(self, out, count, offset)
+            if got < 0 and call == &self.gauge.calls[0] and self.gauge.brief_wait.begin():
+                return self.gauge.brief_wait.read(self, out, count, offset)
+            return got
         finally:
             self.gauge.end(call)
 

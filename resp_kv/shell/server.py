@@ -272,6 +272,7 @@ class Server:
             step_threads=1 + self.config.get("compaction-threads"))
         self.driver = Driver(self.node, store, self.clock, self.node.traffic, CommandIndex(table),
                              self.loop, self.background)
+        self.driver.brief_wait = disk.gauge.brief_wait
         self.background.driver, self.background.meet_damage = self.driver, store.damage.meet
         store.flush_now, store.is_alone = self.background.flush_now, alone
         spool_into(self.directory)

@@ -1,3 +1,4 @@
+from engine.files.disk_wait cimport BriefWait
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from resp_kv.commands.index cimport CommandIndex
 from resp_kv.dispatch.connection cimport Connection
@@ -21,6 +22,7 @@ cdef class Driver(Links):
     cdef readonly dict connections
     cdef readonly object listeners, upkeep, closing_sockets
     cdef readonly Brake brake
+    cdef public BriefWait brief_wait               # of the disk, or None
     cdef CommandIndex index
     cdef UnsentCommands unsent
     cdef epoll_event[EVENTS_MAX] events

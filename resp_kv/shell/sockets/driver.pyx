@@ -199,6 +199,8 @@ cdef class Driver(Links):
         self.begin()
         cdef uint64_t gap_ns = min(self.traffic.turn_ns - self.batch_end_ns, COUNTED_GAP_NS_MAX)
         self.usual_gap_ns = (7 * self.usual_gap_ns + gap_ns) // 8
+        if self.brief_wait is not None:
+            self.brief_wait.allow(gap_ns)
         for i in range(count):
             at = (self.first + i) % count
             try:

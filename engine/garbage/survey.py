@@ -7,11 +7,16 @@ few blocks of each table and looks their keys up. It has three possible results:
     a flush would free space      the deletes are still in memory, or the memtable itself is mostly garbage
     garbage is held back          by `drop_below_hlc`; the owner may be able to raise that
 
+While writes go on, the next merges drop most garbage anyway. The owner can then ask for a first, single pass
+that finds all that is dead in any of these ways, and for nothing more if that is little in total.
+
     survey = Survey(engine, now_ms, drop_below_hlc)    loop
     survey.run()                                       thread
     survey.finish()                                    loop; then take the engine's steps
 """
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from engine.errors import EngineError
@@ -35,12 +40,16 @@ class Survey:
     sampled; `last` is where the next survey goes on, or 0 if none is left. Without `flushes` the survey
     leaves the memtables alone. If `wall_ms` is given, `held_bytes` estimates what is deleted or has expired
     by then, and waits for the two limits. One that `is_brief` reads fewer blocks where each has many
-    entries."""
+    entries. Unless `total_share` of all sampled bytes is dead, no table counts, and `has_left_garbage` says
+    whether one might have."""
 
     def __init__(self, engine: Any, now_ms: int, drop_below_hlc: int, *, after: int = 0,
                  share: float = GARBAGE_SHARE, flushes: bool = True, wall_ms: int = 0,
-                 table_bytes_min: int = TABLE_BYTES_MIN, is_brief: bool = False) -> None:
+                 table_bytes_min: int = TABLE_BYTES_MIN, is_brief: bool = False,
+                 total_share: float = 0.0) -> None:
         self.is_brief = is_brief
+        self.total_share = total_share
+        self.has_left_garbage = False
         self.engine, self.view, self.share = engine, engine.view, share
         self.make_filter = engine.schedule.make_filter
         self.now_ms, self.drop_below_hlc, self.wall_ms = now_ms, drop_below_hlc, wall_ms
@@ -60,17 +69,33 @@ class Survey:
 
     def run(self) -> None:
         """Read the samples. A table that cannot be read is skipped, and the failure is kept in `error`."""
-        try:
+        with self.keeping_errors():
             self.sample_memtable()
+        for table in self.suspects() if self.total_share else self.tables:
+            if not self.aborted:
+                with self.keeping_errors():
+                    self.sample_table(table)
+
+    def suspects(self) -> list[Any]:
+        """Return the tables that may be wasteful now, after a flush, or after the limits have risen."""
+        limits = (self.wall_ms, ENDLESS) if self.wall_ms else (self.now_ms, self.drop_below_hlc)
+        shares = {}
+        for table in self.tables:
+            if not self.aborted:
+                with self.keeping_errors():
+                    shares[table] = self.garbage_share(table, *limits, with_memory=True)
+        suspects = [table for table, share in shares.items() if share >= self.share]
+        if sum((share - self.total_share) * table.file_bytes for table, share in shares.items()) >= 0:
+            return suspects
+        self.has_left_garbage = bool(suspects)
+        return []
+
+    @contextmanager
+    def keeping_errors(self) -> Iterator[None]:
+        try:
+            yield
         except (EngineError, OSError) as error:
             self.error = error
-        for table in self.tables:
-            if self.aborted:
-                return
-            try:
-                self.sample_table(table)
-            except (EngineError, OSError) as error:
-                self.error = error
 
     def finish(self) -> bool:
         """Hand the result to the engine. Return whether that has new work now."""

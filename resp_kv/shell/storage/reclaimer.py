@@ -1,7 +1,8 @@
 """Gives back the space of deleted and expired data, by surveys of the engine (engine/garbage/survey.py).
 
-A survey and the rewrites that follow it take at most a tenth of the time. Under heavy writing the engine's
-regular compactions do most of this work, so the bar for a rewrite is higher then.
+A survey and the rewrites that follow it take at most a tenth of the time. While clients write, the engine's
+regular compactions do most of this work. So nothing is rewritten then before a fifth of all tables is dead,
+and under heavy writing the bar for each table is higher, too.
 
 An idle node of a cluster still writes the proofs of its repair rounds. These may release garbage, but seldom
 do. So they cause a pass over all tables only at intervals that grow with the data.
@@ -63,6 +64,7 @@ class Reclaimer:
         self.cleaned: object = None        # the steps that had ended when the caches were last cleaned
         self.surveyed: object = None       # the state in which the last pass over all tables began
         self.surveyed_position, self.surveyed_s = 0, 0.0
+        self.surveyed_writes = self.count_writes()
 
     async def run_forever(self) -> None:
         rest_s = PERIOD_S
@@ -85,10 +87,12 @@ class Reclaimer:
         if not self.last_table and not self.begin_pass():
             return False
         is_busy = self.log_rate() > BUSY_BYTES_PER_S
+        is_written, self.surveyed_writes = self.count_writes() != self.surveyed_writes, self.count_writes()
         survey = await self.run_survey(
-            self.last_table, BUSY_GARBAGE_SHARE if is_busy else GARBAGE_SHARE, flushes=not is_busy)
+            self.last_table, BUSY_GARBAGE_SHARE if is_busy else GARBAGE_SHARE, flushes=not is_busy,
+            total_share=GARBAGE_SHARE if is_written else 0)
         self.last_table = survey.last
-        if is_busy:
+        if is_busy or survey.has_left_garbage:
             self.surveyed = None           # look again with the lower bar
         if not survey.finish():
             return False
@@ -173,10 +177,11 @@ class Reclaimer:
         return survey.last
 
     async def run_survey(self, after: int, share: float, *, flushes: bool,
-                         table_bytes_min: int = TABLE_BYTES_MIN, is_brief: bool = False) -> Survey:
+                         table_bytes_min: int = TABLE_BYTES_MIN, is_brief: bool = False,
+                         total_share: float = 0.0) -> Survey:
         self.survey = survey = Survey(
             self.engine, *self.background.limits(), after=after, flushes=flushes, share=share,
-            table_bytes_min=table_bytes_min, is_brief=is_brief,
+            table_bytes_min=table_bytes_min, is_brief=is_brief, total_share=total_share,
             wall_ms=0 if self.hasten_repair is None or is_brief else self.shared.clock.now_ms)
         await self.loop.run_in_executor(self.background.compactors, survey.run)
         self.survey = None

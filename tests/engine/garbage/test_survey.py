@@ -154,3 +154,13 @@ def test_a_range_delete_that_is_still_in_memory_frees_the_tables(engine):
     engine.flush()
     engine.delete_range(b"", b"z", engine.greatest_hlc + 1, 0)
     assert reclaim(engine) == 0
+
+
+@pytest.mark.parametrize(("replaced", "has_work"), [(40, False), (200, True)])
+def test_a_total_share_leaves_wasteful_tables_alone_until_much_of_all_is_dead(engine, replaced, has_work):
+    for keys in (KEYS[replaced:], KEYS[:replaced], KEYS[:replaced]):
+        fill(engine, keys)
+        engine.flush()
+    lenient = survey(engine, 0, engine.greatest_hlc + 1, total_share=0.2)
+    assert (lenient.has_work, lenient.has_left_garbage) == (has_work, not has_work)
+    assert reclaim(engine) < FULL_BYTES * 1.05

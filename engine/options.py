@@ -80,6 +80,8 @@ class Options:
     for each block, which takes about half of its time at 4 KiB."""
     level0_bytes_max: int = 0
     """If not 0, a level 0 that is larger goes down however few tables it has."""
+    single_level_bytes_max: int = 0
+    """Up to here level 1 stays the only sorted level, while the disk has room to merge level 0 with it."""
 
     def __post_init__(self):
         least = {
@@ -108,6 +110,7 @@ class Options:
             "level0_tables_patience": 0,
             "block_entries_min": 0,
             "level0_bytes_max": 0,
+            "single_level_bytes_max": 0,
         }
         most = {
             "block_bytes": 16 * MIB,

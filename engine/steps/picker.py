@@ -9,6 +9,8 @@ has a score, above 1 when it wants work:
 
 Level 0 is merged with all of level 1, so while it is smaller than that, it may wait for more tables. The
 levels below are sized from the lowest one upwards, so that those above it hold a small share of the data.
+A second sorted level has each byte written about six times more, so level 1 may stay alone for as long as
+merging it with a patient level 0 is cheaper (`single_level_bytes_max`).
 
 The highest score goes first. Of level 0 all tables are taken, of a deeper level the one that has
 the fewest bytes below it per byte of its own (the cheapest to push down), and with them all tables
@@ -41,7 +43,7 @@ docs/decisions/0004-compaction.md.
 """
 
 from bisect import bisect_left, bisect_right
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import accumulate
 
 GARBAGE_SHARE = 0.5
@@ -124,6 +126,9 @@ class Busy:
 def choose(version, options, now_ms=0, drop_below_hlc=0, under_way=(), wasteful=frozenset(), fits=None):
     """The most urgent Choice beside those that are `under_way`, or None. `wasteful`: numbers of tables."""
     busy = Busy(under_way, fits)
+    if is_single_level(version, options) and not busy.has_room_for(
+            Choice(0, 1, tuple(version.tables()), "tables")):
+        options = replace(options, single_level_bytes_max=0)
     level0_waits = False
     for score, level in sorted(scores(version, options), reverse=True):
         if score < 1 or (level == 1 and level0_waits):
@@ -190,8 +195,17 @@ def has_large_blocks(tables):
                for table in tables)
 
 
+def is_single_level(version, options):
+    """Return whether level 1 has outgrown its usual size, and may go on without a level below it. That
+    needs a level 0 which waits for many tables."""
+    return (options.level_bytes_base <= version.level_bytes(1) < options.single_level_bytes_max
+            and not any(version.levels[2:]) and not has_large_blocks(version.levels[1]))
+
+
 def level_sizes(version, options):
     """Return the bytes that each level from 1 on may hold. The lowest one in use may hold all the data."""
+    if is_single_level(version, options):
+        return [options.single_level_bytes_max] * (len(version.levels) - 1)
     sizes = [version.level_bytes(level) for level in range(1, len(version.levels))]
     total, base, multiplier = sum(sizes), options.level_bytes_base, options.level_multiplier
     first_max = max(base, options.level1_bytes_max)

@@ -19,6 +19,7 @@ SAME = {
 # More tables gather while those that level 0 has waited for are merged.
 LEVEL0 = {"level0_tables_patience": 16, "level0_tables_slowdown": 32, "level0_tables_stop": 40}
 LEVEL1_GROWTH = 4
+MEMTABLES_PER_SINGLE_LEVEL = 20            # about five times what level 0 gathers
 BLOCK_ENTRIES_MIN = 12
 DISK_PER_TABLE = 16
 SMALL_TABLE_BYTES, DISK_PER_SMALL_TABLE = 8 << 20, 8       # on a tiny disk, so that flushes stay rare
@@ -50,7 +51,9 @@ def memory_options(config, table_bytes_max):
     memtable needs a small level 1."""
     level_bytes = min(Options.level_bytes_base, max(2 * config.get("memtable-bytes"), table_bytes_max))
     level1_bytes_max = min(Options.level_bytes_base, LEVEL1_GROWTH * level_bytes)
+    single_bytes = min(Options.level_bytes_base, MEMTABLES_PER_SINGLE_LEVEL * config.get("memtable-bytes"))
     return {"level_bytes_base": level_bytes, "level1_bytes_max": level1_bytes_max,
+            "single_level_bytes_max": single_bytes,
             "compaction_readahead_bytes": READAHEAD.under(config.sizing.limit_bytes),
             "scan_readahead_bytes": SCAN_READAHEAD.under(config.sizing.limit_bytes)}
 
@@ -67,4 +70,5 @@ def within_bound(options: Options, bound_bytes: int, table_bytes: int = 0) -> Op
         table_bytes_max=min(options.table_bytes_max, scale // BOUND_PER_TABLE),
         level_bytes_base=min(options.level_bytes_base, scale // BOUND_PER_LEVEL1),
         level1_bytes_max=min(options.level1_bytes_max, scale // BOUND_PER_LEVEL1),
-        level0_bytes_max=scale // BOUND_PER_LEVEL0, overlap_tables_max=BOUNDED_OVERLAP_TABLES)
+        single_level_bytes_max=0, level0_bytes_max=scale // BOUND_PER_LEVEL0,
+        overlap_tables_max=BOUNDED_OVERLAP_TABLES)

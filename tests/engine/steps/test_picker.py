@@ -263,3 +263,27 @@ def test_a_level_0_beyond_its_limit_goes_down_however_few_tables_it_has():
     version = version_of([table(2, file_bytes=500)], [table(1)])
     assert choose(version, replace(OPTIONS, level0_bytes_max=500)) is None
     assert choose(version, replace(OPTIONS, level0_bytes_max=499)).numbers == {1, 2}
+
+
+SINGLE = replace(OPTIONS, single_level_bytes_max=20_000)
+
+
+def test_level_1_stays_alone_up_to_its_limit():
+    assert choose(version_of([], [table(1, file_bytes=19_999)]), SINGLE) is None
+    assert choose(version_of([], [table(1, file_bytes=20_000)]), SINGLE).is_move
+
+
+def test_level_1_has_its_usual_size_once_there_is_a_level_below():
+    version = version_of([], [table(2, file_bytes=10_000)], [table(1)])
+    assert described(choose(version, SINGLE)) == (1, 2, [1, 2], "size")
+
+
+def test_level_1_goes_down_when_the_disk_has_no_room_to_merge_all_of_it():
+    version = version_of([], [table(1, file_bytes=10_000)])
+    assert choose(version, SINGLE, fits=lambda choice, under_way: True) is None
+    assert choose(version, SINGLE, fits=lambda choice, under_way: choice.input_bytes < 10_000).is_move
+
+
+def test_a_level_1_of_large_blocks_does_not_stay_alone():
+    version = version_of([], [table(1, file_bytes=10_000, raw_bytes=1 << 20, blocks=1)])
+    assert choose(version, SINGLE).is_move

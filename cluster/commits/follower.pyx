@@ -18,7 +18,7 @@ from cluster.commits.patched_entries cimport PATCHED_FORMAT, heads_in, long_valu
 from cluster.leases.holder cimport count_write
 from cluster.quorum.plan cimport Plan
 from cluster.requests.coordinator cimport Coordinator
-from cluster.storage.replica cimport COLD, slot_of
+from cluster.storage.replica cimport COLD, SHORT_BUNDLE, slot_of
 from cluster.storage.store cimport PREFETCH_MAX, Span
 from cluster.versions.fields cimport Input
 from cluster.versions.parcels cimport Buffer, Change, reserve
@@ -31,6 +31,8 @@ from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
 from cluster.versions.fields import Malformed
 from cluster.versions.state import DamagedState
+
+cdef Py_ssize_t PREFETCHED_ENTRIES = PREFETCH_MAX // SHORT_BUNDLE
 
 
 cdef struct Received:                      # one entry of a frame, and what has become of it
@@ -221,7 +223,7 @@ cdef class Append:
         cdef Py_ssize_t at
         row.entries = 0
         for at in range(self.count):
-            if at % PREFETCH_MAX == 0:
+            if at % PREFETCHED_ENTRIES == 0:
                 self.prefetch(at)
             clear_header(&answer)
             answer.request = self.frame.header.request + at
@@ -290,13 +292,14 @@ cdef class Append:
         return 0
 
     cdef void prefetch(self, Py_ssize_t first) noexcept:
-        """Have the first key of each of the next entries come into the processor's cache."""
+        """Have the first keys of each of the next entries come into the processor's cache."""
         cdef Span[PREFETCH_MAX] keys
         cdef Received* entry
+        cdef Change* change
         cdef int count = 0
-        for entry in self.entries[first:min(first + PREFETCH_MAX, self.count)]:
-            if entry.count:
-                keys[count] = Span(self.changes[entry.first].key, self.changes[entry.first].key_bytes)
+        for entry in self.entries[first:min(first + PREFETCHED_ENTRIES, self.count)]:
+            for change in self.changes[entry.first:entry.first + min(entry.count, <Py_ssize_t>SHORT_BUNDLE)]:
+                keys[count] = Span(change.key, change.key_bytes)
                 count += 1
         self.coordinator.prefetch_keys(keys, count)
 

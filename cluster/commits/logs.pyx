@@ -26,7 +26,9 @@ from cluster.commits.log cimport group_of, member_in
 from cluster.commits.lookahead cimport DEPTHS, prefetch_entry
 from cluster.requests.request cimport Request
 from cluster.requests.write cimport Write
+from cluster.storage.replica cimport SHORT_BUNDLE
 from cluster.storage.store cimport PREFETCH_MAX, Span
+from cluster.versions.version cimport Version
 from libc.stdint cimport uint32_t
 
 from cluster.bus.wire import BadFrame, frame_of
@@ -236,21 +238,27 @@ cdef class CommitLogs(FrameHandler):
                 chr(COMPLETED), body=NOTICE.pack(log.group, log.accepted, 0, OVER)))
 
     def find_abandoned(self, uint64_t now_ms):
+        """Under a load of logged commands a follower watches all logs, so this loop calls little Python."""
         cdef Leader leader
+        cdef ReplicaLog log
+        cdef Plan plan
+        cdef bint is_ending
+        near_ms, draw = timers.ABANDONED.at(0), self.coordinator.env.random.random
         for group, seen in list(self.watched.items()):
             leader = self.leaders[group]
             log, plan = leader.log, self.roster.plans[leader.log.partition]
-            if self.is_ending(group, plan) and (plan.mine < 0 or leader.log.settled_since >= plan.since):
+            is_ending = log.is_local and self.is_ending(group, plan)
+            if is_ending and (plan.mine < 0 or log.settled_since >= plan.since):
                 self.local_logs.groups.remove(group)
-            is_ending = self.is_ending(group, plan)
-            if plan.mine < 0 or not (is_ending or group in groups_of(plan)):
+                is_ending = False
+            if plan.mine < 0 or (log.is_local and not is_ending and group not in groups_of(plan)):
                 log.trim(log.accepted, log.last)       # the move has settled the log without this node
             if plan.mine < 0 or (log.may_vote and not leader.log.count and not is_ending):
                 del self.watched[group]
                 leader.log.is_watched = False
             elif seen is None or seen[0] != (log.accepted, log.last):
-                wait_ms = leader.election.length_ms(timers.ABANDONED)
-                due_ms = now_ms + wait_ms * (1 + self.coordinator.env.random.random()) * log.may_vote
+                wait_ms = leader.election.length_ms(timers.ABANDONED) if self.roster.farthest_ms else near_ms
+                due_ms = now_ms + wait_ms * (1 + draw()) * log.may_vote
                 self.watched[group] = (log.accepted, log.last), due_ms
             elif now_ms >= seen[1] and not self.may_be_in_flight(leader.log, now_ms - int(seen[1])):
                 self.watched[group] = None
@@ -331,7 +339,7 @@ cdef class CommitLogs(FrameHandler):
         cdef uint64_t number, stop, first = header.request, end = first + header.entries
         cdef int count, depth
         while first < end:
-            count, stop = 0, first + min(end - first, <uint64_t>PREFETCH_MAX)
+            count, stop = 0, first + min(end - first, <uint64_t>(PREFETCH_MAX // SHORT_BUNDLE))
             for number in range(first, stop):
                 self.coordinator.requests.prefetch(number)
             for depth in range(<int>DEPTHS):
@@ -341,8 +349,7 @@ cdef class CommitLogs(FrameHandler):
                 request = self.coordinator.requests.find(number)
                 if type(request) is Write and (<Write>request).changes and (
                         not request.tally.acks):       # it is applied next
-                    keys[count] = Span(request.key, len(request.key))
-                    count += 1
+                    count += first_keys((<Write>request).changes, keys + count)
                     if type(request.course) is Entry and header.entries > 1:
                         self.answered_bytes += (<Entry>request.course).size
             self.coordinator.prefetch_keys(keys, count)
@@ -353,6 +360,14 @@ cdef class CommitLogs(FrameHandler):
         if self.answered_bytes >= NOTICE_AFTER_BYTES:
             self.send_notices()
         return 0
+
+
+cdef int first_keys(list changes, Span* keys) except -1:
+    """Fill in the keys of an entry that applying it would not prefetch, and return how many they are."""
+    cdef int at, count = min(len(changes), <int>SHORT_BUNDLE)
+    for at in range(count):
+        keys[at] = Span((<Version>changes[at]).key, len((<Version>changes[at]).key))
+    return count
 
 
 cdef list groups_of(Plan plan):

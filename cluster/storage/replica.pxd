@@ -17,6 +17,7 @@ cpdef enum:                # what `apply` answers
 cdef enum:
     SHORT_KEY_BYTES = 128  # of `room` for `key_in_store`
     STAGED_LOOK_MS = 2     # until a write is tried again that was STAGED
+    SHORT_BUNDLE = 2       # a key and a receipt: prefetching pays only across several such bundles
 
 
 cdef class Replica(ChangedKeys):

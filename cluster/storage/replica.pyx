@@ -322,7 +322,8 @@ cdef class Replica(ChangedKeys):
         self.beside = False
         if count == 1:
             return self.apply(changes.key, changes.key_bytes, &changes.row, False)
-        self.prefetch_changes(changes, count)
+        if count > SHORT_BUNDLE:
+            self.prefetch_changes(changes, count)
         for at in range(count):
             change = &changes[at]
             size += records * (change.key_bytes + INDEX_BYTES) + RECORD_BYTES + change.row.value_bytes

@@ -19,7 +19,7 @@ from resp_kv.node.slowlog import LONG_USEC, TRACE_USEC
 
 cdef int SAMPLED_USEC_MIN = TRACE_USEC
 cdef enum:
-    SAMPLE_MS = 20                         # between two entries of a kind, once its burst is used up
+    SAMPLE_MS = 100                        # between two entries of a kind, once its burst is used up
     KINDS_MAX = 4096
 
 

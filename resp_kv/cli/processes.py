@@ -58,10 +58,8 @@ def wanted(config):
                       f"start with --processes {there}, or auto")
     if max(count, there) > 1 and not config.get("port"):
         raise Failure("processes need a port that they can share (directive port)")
-    if reason := config.why_too_small(max(count, there)):
-        raise Failure(f"maxmemory {reason}")
-    if reason := config.why_bound_too_small(max(count, there)):
-        raise Failure(f"eviction-disk-bytes {reason}")
+    if errors := config.too_small(max(count, there)):
+        raise Failure(errors[0])
     return max(count, there)
 
 

@@ -100,6 +100,13 @@ def size(values: Mapping[str, Any], system: SystemLimit) -> Sizing:
     return Sizing(limit_bytes, source, automatic, tuple(warnings), system.ceiling_bytes)
 
 
+def too_small(values: Mapping[str, Any], processes: int) -> dict[str, str]:
+    """Return an error for each directive whose size is too small for so many processes."""
+    reasons = {MAXMEMORY: why_too_small(values, processes),
+               EVICTION_DISK_BYTES: why_bound_too_small(values, processes)}
+    return {name: f"{name} {reason}" for name, reason in reasons.items() if reason}
+
+
 def why_too_small(values: Mapping[str, Any], processes: int) -> str:
     """Return why no node can run in this maxmemory, or "". Several processes are a cluster."""
     is_member = values["cluster-enabled"] or processes > 1

@@ -72,10 +72,7 @@ class Config:
         if self._values["cluster-standalone"] and self._values[whole] == self._defaults[whole]:
             self._values[whole] = tuple(range(DATABASE_COUNT))
         problems += [" ".join(found) for found in contradictions(self._values)]
-        if reason := self.why_too_small(1):
-            problems.append(f"maxmemory {reason}")
-        if reason := self.why_bound_too_small(1):
-            problems.append(f"eviction-disk-bytes {reason}")
+        problems += self.too_small(1)
         if problems:
             kind = ArgumentError if any(_is_usage(setting) for setting, _ in refused) else ConfigurationError
             raise kind("\n".join(problems))
@@ -94,13 +91,9 @@ class Config:
         """Whether `databases` asks for more than there can be, as many a redis.conf does without need."""
         return self._values["databases"] > DATABASE_COUNT
 
-    def why_too_small(self, processes) -> str:
-        """Return why so many processes cannot run in `maxmemory`, or ""."""
-        return budgets.why_too_small(self._values, processes)
-
-    def why_bound_too_small(self, processes) -> str:
-        """The same for `eviction-disk-bytes`."""
-        return budgets.why_bound_too_small(self._values, processes)
+    def too_small(self, processes) -> list[str]:
+        """Return an error for each size in which so many processes cannot run."""
+        return list(budgets.too_small(self._values, processes).values())
 
     @property
     def evicting_databases(self) -> tuple[int, ...]:
@@ -184,10 +177,8 @@ class Config:
         for name, wrong in contradictions(self._values | new):
             if (name, wrong) not in contradictions(self._values):      # an adopted value was not checked
                 raise _failed(name, f"{name} {wrong}")
-        if reason := budgets.why_too_small(self._values | new, self._system.processes):
-            raise _failed("maxmemory", f"maxmemory {reason}")
-        if reason := budgets.why_bound_too_small(self._values | new, self._system.processes):
-            raise _failed("eviction-disk-bytes", f"eviction-disk-bytes {reason}")
+        for name, error in budgets.too_small(self._values | new, self._system.processes).items():
+            raise _failed(name, error)
         before, warned = {name: self._values[name] for name in new}, self.warnings()
         self._values.update(new)
         changed = [name for name in new if new[name] != before[name] or DIRECTIVES[name].kind.is_reference]

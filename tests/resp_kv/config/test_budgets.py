@@ -75,7 +75,7 @@ def test_too_little_maxmemory_is_refused():
     with pytest.raises(ConfigurationError, match="a node of a cluster needs at least"):
         Config({"maxmemory": "100mb", "cluster-enabled": "yes"})
     config = Config({"maxmemory": "1gb"})
-    assert "8 processes need at least" in config.why_too_small(8)
+    assert "8 processes need at least" in config.too_small(8)[0]
     config.use_system_limit(SystemLimit(processes=4))
     assert config.sizing.limit_bytes == 256 * MIB
     with pytest.raises(CommandError, match="4 processes need at least"):

@@ -81,6 +81,13 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left"
       description: "Compaction needs room, too. Add a node or a larger disk."
+  - alert: RespKvEvictionWarning
+    expr: resp_kv_eviction_warning == 1
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "Eviction at {{ $labels.instance }} needs attention"
+      description: "resp-kv status says what is wrong with its cache."
   - alert: RespKvBusy
     expr: rate(resp_kv_loop_cpu_seconds_total[5m]) > 0.85
     for: 10m

@@ -45,6 +45,7 @@ tests:
   - {series: 'resp_kv_disk_total_bytes{instance="a"}', values: 100x60}
   - {series: 'resp_kv_loop_cpu_seconds_total{instance="a"}', values: 0+13.5x80}
   - {series: 'resp_kv_clock_correction_seconds{instance="a"}', values: -90x60}
+  - {series: 'resp_kv_eviction_warning{instance="a"}', values: 1x60}
   - {series: 'resp_kv_hints_oldest_seconds{instance="a", address="b"}', values: 7300x60}
   promql_expr_test:
   - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -57,6 +58,7 @@ tests:
     - {labels: '{alertname="RespKvDiskFailed"}', value: 1}
     - {labels: '{alertname="RespKvDiskHangs"}', value: 1}
     - {labels: '{alertname="RespKvDiskNearlyFull"}', value: 1}
+    - {labels: '{alertname="RespKvEvictionWarning"}', value: 1}
     - {labels: '{alertname="RespKvHintsGrowOld"}', value: 1}
     - {labels: '{alertname="RespKvKeysUnserved"}', value: 1}
     - {labels: '{alertname="RespKvNodeHalted"}', value: 1}

@@ -4,7 +4,8 @@ One client sends a pipeline to each node in turn, and waits for it. So a pipelin
 as many clients. Python gets each object from malloc, whose calls are the allocations (calls.c).
 
 A second cluster runs under callgrind, for the instructions outside the kernel. That is so slow that timers
-and their frames would outweigh the commands, so only the functions that serve requests count.
+and their frames would outweigh the commands, so only the functions that serve requests count. Leases
+also run out now and then, which adds work, so the least of several samples counts.
 """
 
 import argparse
@@ -29,7 +30,8 @@ SOURCE = Path(__file__).with_name("calls.c")
 COLUMNS = ("frames", "system calls", "records", "log bytes", "allocations", "instructions")
 KEYS = 2000
 WARM_UP_S = 3                          # for leaders, leases and the favoured node
-PIPELINES, PROFILED_PIPELINES = 1500, 45
+PIPELINES, PROFILED_PIPELINES = 1500, 30
+SAMPLES = 3
 CALLGRIND = ("valgrind", "-q", "--tool=callgrind", "--instr-atstart=no", "--compress-strings=no")
 DISPATCHING = re.compile(r"\S*(Coordinator_receive|Driver_serve\w*)\b")
 SERVING_CALL = re.compile(
@@ -153,17 +155,22 @@ def count_work(cluster: CountedCluster, clients: list[Any], row: Row) -> list[fl
 
 
 def count_instructions(cluster: CountedCluster, clients: list[Any], row: Row) -> float:
-    def control(option: str) -> None:
-        subprocess.run(["callgrind_control", option, *(str(node.process.pid) for node in cluster.nodes)],
-                       check=True, capture_output=True)
-
-    control("--instr=off")
+    control(cluster, "--instr=off")
     warm_up(clients, row)
-    control("--instr=on")
+    control(cluster, "--instr=on")
+    return min(sample_instructions(cluster, clients, row) for _ in range(SAMPLES))
+
+
+def control(cluster: CountedCluster, option: str) -> None:
+    subprocess.run(["callgrind_control", option, *(str(node.process.pid) for node in cluster.nodes)],
+                   check=True, capture_output=True)
+
+
+def sample_instructions(cluster: CountedCluster, clients: list[Any], row: Row) -> float:
     send(clients, row, PROFILED_PIPELINES)
-    control("--zero")
+    control(cluster, "--zero")
     send(clients, row, PROFILED_PIPELINES)
-    control("--dump")
+    control(cluster, "--dump")
     total = 0
     for profile in [file for place in cluster.places for file in place.glob("profile.*")]:
         for function in profile.read_text(errors="replace").split("\nfn="):

@@ -168,12 +168,10 @@ cdef class GaugedFile(File):
         if self.gauge.refuses_reads:
             return -1
         cdef Call* call = self.gauge.begin(READ, 0)
-        cdef int64_t got
         try:
-            got = File.read_nowait(self, out, count, offset)
-            if got < 0 and call == &self.gauge.calls[0] and self.gauge.brief_wait.begin():
+            if call == &self.gauge.calls[0]:
                 return self.gauge.brief_wait.read(self, out, count, offset)
-            return got
+            return File.read_nowait(self, out, count, offset)
         finally:
             self.gauge.end(call)
 

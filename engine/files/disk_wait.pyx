@@ -7,11 +7,12 @@ hangs costs it WAIT_NS_MAX.
 
     one wait for each `allow`    the further blocks of a pipeline are better read side by side
     paid from idle time          a busy owner hands its reads to threads, many at a time
-    rarer after each failure     a slow disk, or a file system without RWF_NOWAIT, is hardly ever waited for
+    rarer after each failure     a slow disk is hardly ever waited for
 
 docs/decisions/0095-brief-waits.md has the alternatives.
 """
 
+from libc.errno cimport EAGAIN, errno
 from posix.time cimport CLOCK_MONOTONIC, clock_gettime, nanosleep, timespec
 
 cdef extern from "fcntl.h" nogil:
@@ -38,6 +39,16 @@ cdef class BriefWait:
         self.is_allowed = self.credit_ns > WAIT_NS_MAX
         return 0
 
+    cdef int64_t read(self, File file, char* out, size_t count, uint64_t offset) except -2 nogil:
+        """Do what File.read_nowait does, and wait if that is allowed. A file system that refuses RWF_NOWAIT
+        is not asked again. A read that has got some of its bytes sets no errno."""
+        global errno
+        errno = EAGAIN
+        cdef int64_t got = File.read_nowait(file, out, count, offset)
+        if got < 0 and errno == EAGAIN and self.begin():
+            return self.wait_for(file, out, count, offset)
+        return got
+
     cdef bint begin(self) noexcept nogil:
         """Return whether a read that has missed the page cache shall wait."""
         if not self.is_allowed:
@@ -48,7 +59,7 @@ cdef class BriefWait:
             return False
         return True
 
-    cdef int64_t read(self, File file, char* out, size_t count, uint64_t offset) except -2 nogil:
+    cdef int64_t wait_for(self, File file, char* out, size_t count, uint64_t offset) except -2 nogil:
         """Return `count`, or -1 if the bytes have not come in time."""
         cdef uint64_t began_ns = now_ns(), waited_ns = 0
         cdef timespec pause = timespec(0, self.pause_ns)

@@ -19,6 +19,12 @@ cdef extern from "fcntl.h" nogil:
     int posix_fadvise(int fd, long offset, long count, int advice)
     int POSIX_FADV_WILLNEED
 
+cdef extern from * nogil:
+    """
+    #define set_errno(code) (errno = (code))
+    """
+    void set_errno(int code)
+
 cdef enum:
     WAIT_NS_MAX = 400_000
     PAUSE_NS_MIN = 10_000              # the kernel adds its timer slack, usually 50 us
@@ -42,8 +48,7 @@ cdef class BriefWait:
     cdef int64_t read(self, File file, char* out, size_t count, uint64_t offset) except -2 nogil:
         """Do what File.read_nowait does, and wait if that is allowed. A file system that refuses RWF_NOWAIT
         is not asked again. A read that has got some of its bytes sets no errno."""
-        global errno
-        errno = EAGAIN
+        set_errno(EAGAIN)
         cdef int64_t got = File.read_nowait(file, out, count, offset)
         if got < 0 and errno == EAGAIN and self.begin():
             return self.wait_for(file, out, count, offset)

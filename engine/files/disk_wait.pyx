@@ -1,9 +1,9 @@
 """Lets a thread that must not block wait a moment for a fast disk, while it has time to spare.
 
-A block that the page cache lacks usually goes to a reader thread, and its command runs again afterwards. Under
-a light load that takes several times the CPU of the read, and longer than a local SSD needs. So the owner may
-instead start the read, sleep, and ask the page cache again. It never waits for the disk itself, so a disk that
-hangs costs it WAIT_NS_MAX.
+A block that the page cache lacks usually goes to a reader thread, and its command runs again afterwards.
+Under a light load that takes several times the CPU of the read, and longer than a local SSD needs. So the
+owner may instead start the read, sleep, and ask the page cache again. It never waits for the disk itself, so
+a disk that hangs costs it WAIT_NS_MAX.
 
     one wait for each `allow`    the further blocks of a pipeline are better read side by side
     paid from idle time          a busy owner hands its reads to threads, many at a time

@@ -20,7 +20,7 @@ from cluster.leases.demand cimport is_first, is_wanted_ahead, is_worth_sharing, 
 from cluster.leases.grants cimport LEASE_MS, LEASE_MS_MAX, held_ms, length_in
 from cluster.leases.invariants cimport check_epoch
 from cluster.leases.marks cimport BEATS_MAX, beat_of
-from cluster.leases.renewals cimport PAIR_BYTES
+from cluster.leases.renewals cimport PAIR_BYTES, request_number
 from cluster.quorum.need cimport bits
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdlib cimport calloc, free
@@ -299,6 +299,7 @@ cdef class Holder:
         if not (is_due or self.unasked_reads >= UNASKED_READS_MAX) or not self.partitions or self.given_back:
             return 0
         cdef dict asked = {}, lengths = {}
+        cdef bytes entry
         self.unasked_reads = 0
         if is_due:
             self.begin_renewal(now_ms)
@@ -321,12 +322,15 @@ cdef class Holder:
             elif not is_worth_sharing(self, plan):
                 continue
             pair[0], pair[1], held.asked_ms = plan.partition, plan.since, now_ms
-            flags = SHARED if held.shares else 0
+            entry = (<char*>pair)[:PAIR_BYTES]
             for i in range(plan.count):
                 if i != plan.mine and self.roster.alive[plan.members[i]]:
-                    request = plan.members[i], flags
-                    asked.setdefault(request, []).append((<char*>pair)[:PAIR_BYTES])
-                    if held.length_ms and not flags and self.roster.silence.distance_ms[plan.members[i]]:
+                    request = request_number(plan.members[i], held.shares)
+                    if (pairs := asked.get(request)) is None:
+                        pairs = asked[request] = []
+                    (<list>pairs).append(entry)
+                    if held.length_ms and not held.shares and (
+                            self.roster.silence.distance_ms[plan.members[i]]):
                         lengths[request] = max(lengths.get(request, 0), held.length_ms)
         self.renewals.ask(asked, lengths, now_ms, is_due)
         return 0

@@ -16,3 +16,8 @@ cdef class Renewals:
     cdef bytes request_in(self, int member, const LeaseHeader* header, const Frame* frame)
     cdef int answer(self, object link, LeaseHeader header, bytes grants) except -1
     cdef bytes grants_in(self, int member, const LeaseHeader* header, const Frame* frame)
+
+
+cdef inline int request_number(int member, bint is_shared) noexcept:
+    """Name a request without a tuple, of which a renewal would make hundreds."""
+    return member << 1 | is_shared

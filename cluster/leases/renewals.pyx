@@ -16,7 +16,7 @@ In a large cluster, a leader's notices of its progress wait for the next request
 from hashlib import blake2b
 
 from cluster.bus.headers cimport clear_header
-from cluster.bus.wire cimport COMPLETED, GRANTED, LEASE, Header, make_frame
+from cluster.bus.wire cimport COMPLETED, GRANTED, LEASE, SHARED, Header, make_frame
 from libc.stdint cimport uint64_t
 
 from cluster.bus.wire import frame_of
@@ -36,14 +36,16 @@ cdef class Renewals:
     # -- the holder ---------------------------------------------------------------------------
 
     def ask(self, dict asked, dict lengths, uint64_t now_ms, bint is_renewal):
-        """Send a request for each (member, flags), with its pairs in `asked` and its length in `lengths`.
+        """Send a request for each `request_number`, with its pairs in `asked` and its length in `lengths`.
         A renewal has all the leases that are wanted, and any other call only some."""
         cdef LeaseHeader header
         cdef dict notices = self.notices if is_renewal else {}
-        for (member, flags), pairs in asked.items():
-            body = b"".join(pairs)
+        cdef int request
+        for request, pairs in asked.items():
+            member, body = request >> 1, b"".join(pairs)
             clear_header(&header)
-            header.asked_ms, header.flags, header.length_ms = now_ms, flags, lengths.get((member, flags), 0)
+            header.asked_ms, header.length_ms = now_ms, lengths.get(request, 0)
+            header.flags = SHARED if request & 1 else 0
             if header.length_ms and is_renewal:
                 header.request_digest = digest_of(body)
                 header.grants_digest = self.granted.get(member, UNKNOWN)[0]
@@ -56,7 +58,7 @@ cdef class Renewals:
             if body:
                 self.env.send(member, frame_of(chr(COMPLETED), body=body))
         if is_renewal:
-            self.notices = {member: b"" for member, _ in asked} if self.is_large else {}
+            self.notices = {request >> 1: b"" for request in asked} if self.is_large else {}
 
     def carries(self, int member, bytes notices):
         """Return whether these notices go to a member with the next renewal."""

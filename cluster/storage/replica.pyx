@@ -77,6 +77,7 @@ from libc.string cimport memcmp, memset
 from cluster.branches import reached
 from cluster.errors import DiskFull, StoreError, StoreFault
 from cluster.versions.fields import Malformed
+from cluster.versions.joining import over_text
 
 CLOCK_ENTRIES_MAX = 10
 DATABASES = 256
@@ -438,6 +439,9 @@ cdef class Replica(ChangedKeys):
             present = state_of(there)
         if line_hlc and not self.trusting:
             incoming = state_of_head(without_late(incoming.head, present.head, line_hlc))
+            if present.siblings and present.head is None and there.hlc < line_hlc:
+                # The items that this string has replaced may be purged, so none of them may return.
+                incoming = state_of_head(over_text(incoming.head, there.hlc - 1))
         believed = present
         if lacks(self, key, key_bytes) and present.head is not None:
             believed = state_of_head(without_late(present.head, incoming.head, line_hlc) if self.trusting

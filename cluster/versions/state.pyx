@@ -181,7 +181,10 @@ cpdef State merge(State one, State other):
 
 cdef State merge_heads(State one, State other):
     """At least one is a collection. One that a commit log has written covers a blind write in full only if
-    its command has seen that, so that replicas can tell (storage/missed_writes.pyx)."""
+    its command has seen that, so that replicas can tell (storage/missed_writes.pyx).
+
+    A SET never takes away a part of what a log has written. So one that the log has missed is lost, as it is
+    under a string, if the collection has items from before it. A DEL removes those, as in any split."""
     cdef State younger = one, older = other
     if one.head is not None and other.head is not None:
         return state_of_head(join_heads(one.head, other.head))
@@ -191,7 +194,16 @@ cdef State merge_heads(State one, State other):
         return younger
     cdef Sibling string = winner(older)
     cdef bint may_be_missed = younger.head.actor & (LOG_ACTOR | LOCAL_LOG_ACTOR) != 0 and not string.actor & 1
+    if may_be_missed and first_hlc_of(younger.head) < string.hlc and (
+            not is_delete(string.tombstone, string.expiry)):
+        return younger
     return state_of_head(over_text(younger.head, string.hlc - may_be_missed))
+
+
+cdef inline uint64_t first_hlc_of(Head head) noexcept:
+    """Return when a collection began. A long copy has stamped its items with its generation, before that
+    was born (atomic/copying.pyx)."""
+    return head.generation if 0 < head.generation < head.birth_hlc else head.birth_hlc
 
 
 cpdef State state_of_head(Head head):

@@ -5,6 +5,9 @@ another key that the command has written, or has read from an entry in flight, a
 order explains that. So these keys are *tied* to the last entry of their log, and until that is complete the
 leader's replica sends their plain writes through the log (storage/replica.pyx). The expiry of such a key
 is not shown before then either (settling/settled.pyx).
+
+A write that another node has stored as the holder of the read lease must not be written anew in the log. The
+leader stores such a write, and acknowledges it when the entry has ended (requests/answers.pyx).
 """
 
 from cluster.commits.leader cimport Leader

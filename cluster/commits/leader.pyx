@@ -397,6 +397,10 @@ cdef class Entry(Course):
         """Named when a plain write of its `tied_keys` is turned down, as for a pin."""
         return self.leader.roster.actor
 
+    @property
+    def has_ended(self):
+        return not self.is_in_flight()
+
     cdef bint is_in_flight(self) noexcept:
         return self.phase != COMPLETE and not self.is_abandoned
 

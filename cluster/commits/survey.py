@@ -7,6 +7,7 @@ read the keys from a quorum.
     before   No replica holds an entry that is not complete and that an election could still commit. So a
              quorum shows all that was chosen, and no command with an unknown outcome takes effect later.
     after    A majority has logged nothing since. So no entry was applied while the keys were being read.
+             Again no replica holds such an entry, since a plain write that was read may have followed it.
 
 Otherwise the read is refused. The question is a VOTE under the epoch 0, which no plan has (votes.py).
 """
@@ -152,5 +153,5 @@ class Survey:
         return is_known and self.is_majority(lambda _, state: state.accepted == term)
 
     def is_unchanged(self) -> bool:
-        return self.is_majority(lambda member, state: member in self.before
-                                and self.before[member].position == state.position)
+        return self.is_at_rest() and self.is_majority(
+            lambda member, state: member in self.before and self.before[member].position == state.position)

@@ -15,7 +15,7 @@ from cluster.bus.headers cimport WriteHeader, clear_header, take_header
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, ANNOUNCES, APPLIED, AWAITED, BESIDE, BUNDLE, DRIFTED, EXECUTE, HINT, HINTED, INSISTS, INTENT,
     LAST_ROUND, MISSED, NOTHING, PASSES_PINS, QUIET, READ, REFUSED, REPLY, SAME, STALE, STRICT, SUPERSEDED,
-    SWEEP, TOMBSTONE, VERSION, VOUCHED, WRITE, Header, make_frame, row_in, versions_in, zero,
+    SWEEP, TOMBSTONE, VERSION, VOUCHED, WRITE, Header, make_frame, row_in, take_frame, versions_in, zero,
 )
 from cluster.errors import StoreError
 from cluster.leases.bypasses cimport BYPASSED
@@ -33,6 +33,7 @@ from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
 
+from cluster.branches import reached
 from cluster.placement.keys import hint_key
 from cluster.quorum import levels
 from cluster.requests.comparing import ComparisonAnswer
@@ -113,7 +114,21 @@ cdef class Answers:
                 answer = self.replica.apply(frame.key, <uint32_t>frame.key_bytes, &row, False)
         except (StoreError, DamagedState) as error:
             return self.acknowledge(member, link, frame, REFUSED, 0, str(error).encode())
+        if self.replica.tied and answer == TAKEN and (entry := tie_of(self, frame)) is not None:
+            reached("the acknowledgement of a write waits for its tie")
+            self.acknowledge_after(entry, member, link, copy_of(frame))
+            return 0
         return self.stored(member, link, frame, answer)
+
+    def acknowledge_after(self, entry, int member, link, bytes text):
+        """A write that cannot go on in the log has been stored although its key is tied to an entry. So its
+        client must not hear of it before that has ended (atomic/ties.pyx)."""
+        cdef Frame frame
+        if entry.has_ended:
+            take_frame(text, len(text), &frame)
+            self.acknowledge(member, link, &frame, APPLIED, 0, b"")
+        else:
+            self.env.call_later(STAGED_LOOK_MS, partial(self.acknowledge_after, entry, member, link, text))
 
     cdef int receive_bundle(self, int member, object link, const Frame* frame) except -1:
         changes = versions_in(frame.body, frame.body_bytes)
@@ -298,6 +313,14 @@ cdef inline bint passes_pin(Answers answers, int member, const Frame* frame) exc
         return False
     pin = answers.replica.pinned.get(key)
     return pin is None or (pin.header is None and answers.roster.plan_of(frame.key).position(member) >= 0)
+
+
+cdef object tie_of(Answers answers, const Frame* frame):
+    """Return the entry to which the key of an awaited write to a majority is tied, or None."""
+    entry = answers.replica.tied.get(frame.key[:frame.key_bytes])
+    if entry is None or not frame.header.flags & AWAITED:
+        return None
+    return entry if levels.is_majority(frame.header.level, answers.roster.plan_of(frame.key).count) else None
 
 
 cdef inline bint may_be_outvoted(Plan plan, const Frame* frame) noexcept:

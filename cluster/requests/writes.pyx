@@ -516,11 +516,13 @@ cdef inline bint is_sloppy(Roster roster, Write request) except -1:
 
 cdef inline bint passes_pins(Writes writes, Write request) noexcept:
     """Return whether a write has no way into the commit log, or no time to wait there for a pin. The log
-    would repeat a forwarded one that the lease holder has shown, since its sender does not know that."""
+    would repeat a forwarded one that the lease holder has shown, since its sender does not know that.
+    A tie ends with its entry, so a short time-out is no reason to pass one."""
     return (request.changes is not None or request.avoids_log or request.owner == DELEGATED_STAMP
             or (request.is_at_holder and request.owner == SENDERS_STAMP)
             or not may_restamp(request) or not is_of_one_majority(request)
-            or writes.requests.defaults.is_short(request.timeout_ms))
+            or (writes.requests.defaults.is_short(request.timeout_ms)
+                and request.key not in writes.replica.tied))
 
 
 cdef inline bint is_of_one_majority(Write request) noexcept:

@@ -49,6 +49,18 @@ def test_no_client_reads_an_old_value_after_a_set_that_follows_the_entry(nodes, 
     assert nodes.ask(1, "MGET {t}a {t}b") == [b"2", b"1"]
 
 
+@pytest.mark.parametrize("setter", range(3))
+def test_nor_after_one_with_a_short_time_out(nodes, setter):
+    together = begin_unsent(nodes, *WRITERS["transaction"])
+    plain = nodes.begin(setter, "KV.CONSISTENCY TIMEOUT 500", "SET {t}a 2")
+    nodes.wait_ms(STEP_MS)
+    assert not plain.is_done() or nodes.ask(0, "GET {t}b") == b"1"
+    nodes.lose_frames()
+    nodes.deliver_late(list(nodes.lost))
+    assert (nodes.finish(together), nodes.finish(plain)) == ([b"OK", b"OK"], b"OK")
+    assert nodes.ask(1, "MGET {t}a {t}b") == [b"2", b"1"]
+
+
 def test_nor_after_one_that_follows_a_reader_of_the_entry(nodes):
     begin_unsent(nodes, "INCR {t}b")
     reader = nodes.begin(0, ("EVAL", "return redis.call('MGET', KEYS[1], KEYS[2])", 2, "{t}a", "{t}b"))

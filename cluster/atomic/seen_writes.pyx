@@ -32,6 +32,7 @@ from libc.stdint cimport UINT64_MAX, uint64_t
 
 from cluster.atomic import write_limit
 from cluster.atomic.receipts import REPLIED
+from cluster.errors import DiskFull
 
 cdef bytes SEEN = bytes(8) + REPLIED
 
@@ -71,6 +72,19 @@ cdef int note_logged(View view) except -1:
         if is_plain_actor(actor) and not view.leader.log.is_local:
             view.coordinator.settled.confirm(key, len(key), hlc, actor)
     return 0
+
+
+def check_can_log(View view, keys):
+    """Raise DiskFull if the run has seen a plain write of one of these stored keys that most replicas have no
+    room for. That write may never take effect, so it must not be the reason why a transaction aborts."""
+    cdef dict seen = view.overlay.seen_writes
+    if not seen or not view.leader.log.slots.has_full_peers:
+        return
+    full_disks = view.coordinator.logs.full_disks
+    for key in keys:
+        if key in seen and not full_disks.most_have_room(view.coordinator.roster.plan_for(key),
+                                                         view.leader.level):
+            raise DiskFull(full_disks.refusal)
 
 
 cdef bint is_logged_lately(CommitLogs logs, bytes key, tuple dot) except -1:

@@ -45,6 +45,7 @@ from resp_kv.routing.across.parts cimport (
     Verdict, encoded_part, new_part, new_share, part_key, take_part)
 
 from cluster.atomic.mark_waits import RESERVED
+from cluster.atomic.seen_writes import check_can_log
 from cluster.branches import reached
 from cluster.collections.expiring_hash import count_fields
 from cluster.errors import NeedsDisk, StoreError
@@ -175,6 +176,7 @@ cdef class Run:
             if self.pinned and (holder := self.pinning_rival(request, share)) is not None:
                 return self.meet_holder(request, share, RESERVED, holder)
             if share.watch and not holds(self.context, (share.db, share.key[PREFIX_BYTES:]), watch_of(share)):
+                check_can_log(self.view, [share.key])
                 return verdict_on(request, CHANGED, share)
             self.add_weight(answer, weight_of_name(share.key) + sight.value_bytes)
             seen.version, seen.deadline_ms = sight.version, sight.deadline_ms

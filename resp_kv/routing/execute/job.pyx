@@ -21,6 +21,7 @@ from resp_kv.routing.access cimport OVERWRITES, READS_KEY, READS_KEYS, READS_VER
 from resp_kv.routing.blocking.at_leader.wakeups cimport begin_run
 from resp_kv.routing.execute.command_keys cimport has_pattern, locked_by, named_by
 
+from cluster.atomic.seen_writes import check_can_log
 from cluster.errors import DamagedStore, NeedsDisk, StoreError, WrongType
 from cluster.quorum import levels
 from cluster.quorum.failure import Cause, Failure, refusal
@@ -308,6 +309,7 @@ cdef class Job:
 
     def run_transaction(self, CommandContext context):
         if self.watched and not are_unchanged(context, self.watched):
+            check_can_log(context.view, self.stored)
             return NULL_ARRAY
         changes_functions = any([row.name in CHANGING_FUNCTIONS for row, _ in self.queued])
         with draft_functions(context) if changes_functions else nullcontext():

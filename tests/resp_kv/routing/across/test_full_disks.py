@@ -114,3 +114,18 @@ def test_reads_watches_and_deletes_go_on(cluster):
     cluster.wait_until(lambda: refused)
     assert "MISCONF" in str(refused[0])
     assert client.call("EXISTS", *"abcdxy") == 0
+
+
+@pytest.mark.parametrize("other", ["x", "{a}x"], ids=["across slots", "one slot"])
+def test_a_set_that_most_replicas_have_refused_aborts_no_transaction(cluster, other):
+    """That SET may never take effect, and no order would then explain the nil."""
+    leader, *followers = cluster.replicas_of("a")
+    client = cluster.connect(leader)
+    client.call("INCR", "a")
+    client.call("WATCH", "a")
+    fill(cluster, followers)
+    cluster.wait_ms(200)
+    with pytest.raises(ReplyError, match="may still take effect"):
+        cluster.connect(followers[0]).call("SET", "a", 5)
+    with pytest.raises(ReplyError, match=r"^MISCONF"):
+        client.pipeline(*multi("SET a 2", f"SET {other} 2"))

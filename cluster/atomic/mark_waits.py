@@ -9,7 +9,8 @@ sent again after a time-out keeps its place. At a distance each release renews t
 any long queue (execution.pyx).
 
 A command with several keys may never find them free together, if transactions keep taking single ones. So
-after PASSES_MAX such turns its keys are *reserved*: no later attempt holds them before it has ended.
+after PASSES_MAX such turns its keys are *reserved*: no later attempt holds them before it has ended. An
+attempt reserves nothing against an older one.
 """
 
 from collections.abc import Callable, Iterable
@@ -56,6 +57,7 @@ class MarkWaits:
         self.arrivals = count()
         self.waiting = 0
         self.has_timer = False
+        self.plain_write_ms = 0                    # when one last met a pin, by the clock of the stamps
         self.on_overdue: Callable[[bytes, int], None] | None = None
 
     def add(self, execution: Any, key: bytes, lane: int) -> bool:
@@ -89,6 +91,7 @@ class MarkWaits:
             return False
         if not task.is_plain_write():
             return True
+        self.plain_write_ms = self.env.clock.now_ms
         if self.waiting >= WAITERS_MAX:                    # it would be refused
             return False
         timeout_ms = task.levels.write_timeout_ms
@@ -96,12 +99,14 @@ class MarkWaits:
         return bool(pin.delays_plain_writes and not execution.coordinator.defaults.is_short(timeout_ms) and (
             waiter is None or self.env.monotonic_ms < waiter.since_ms + min(PLAIN_WAIT_MS, timeout_ms // 2)))
 
-    def is_reserved(self, key: bytes, asker: Any) -> bool:
-        """Return whether an Execution has to leave a stored key to an earlier one."""
+    def is_reserved(self, key: bytes, asker: Any, age_hlc: int) -> bool:
+        """Return whether the step of an attempt of this age has to leave a stored key to an earlier
+        Execution. The step of a younger attempt is no such one: its turn comes with its age."""
         for execution in self.starving:
             if execution is asker:
                 break
-            if key in execution.keys and self.is_queued(execution):
+            if key in execution.keys and self.is_queued(execution) and (
+                    self.waiters[execution].holder_age_hlc <= age_hlc):
                 return True
         return False
 

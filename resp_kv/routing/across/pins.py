@@ -1,6 +1,8 @@
 """The keys that attempts have pinned at this leader, so that nobody writes them before their check.
 
 A pin is only in memory, and the check stays. So it may vanish at any time, which only costs an attempt.
+An attempt asks for pins after a failed check. A leader also pins many keys unasked, where it expects plain
+writes (step_job.pyx).
 
     a plain write     is turned down by this node's replica, goes on in the log, and waits there for a while
     a logged write    waits until the pin ends, and then precedes the next one (cluster/atomic/mark_waits.py)
@@ -19,6 +21,8 @@ from typing import Any
 from cluster.atomic.mark_waits import PLAIN_WAIT_MS
 from cluster.timing import timers
 from resp_kv.routing.across.parts import Header, Part
+
+FEW_KEYS = 10                          # so many seldom meet a plain write between a hold and its check
 
 
 @dataclass(slots=True, eq=False)

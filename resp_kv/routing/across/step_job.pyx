@@ -11,9 +11,11 @@ from cluster.atomic.marking cimport need_all
 from cluster.atomic.view cimport View
 from cluster.bus.wire cimport STRICT
 from cluster.placement.keys cimport DATABASE_AT, WHOLE, is_stored_key
+from cluster.settling.settled cimport is_plain_actor
 from cluster.storage.database cimport Database
 from cluster.versions.fields cimport Input, take_number
-from libc.stdint cimport uint8_t
+from cluster.versions.hlc cimport LOGICAL_BITS
+from libc.stdint cimport uint8_t, uint64_t
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.routing.across.parts cimport (
     ABORT, CHECK, COMMANDS, COMMIT, DECIDE, DONE, HEADER, HOLD, HOLD_FIRST, INSPECT, NAMES, PIN, PINNING,
@@ -25,6 +27,7 @@ from resp_kv.routing.execute.forwarding cimport RoutedJob
 
 from cluster.bus.wire import BadFrame
 from cluster.errors import NeedsDisk, StoreError
+from cluster.placement.cluster_version import PINS
 from cluster.quorum.failure import refusal
 from cluster.versions.fields import Malformed
 from resp_kv.commands import load
@@ -32,11 +35,13 @@ from resp_kv.messages.events import misses_among
 from resp_kv.resp.encoding import elements_of
 from resp_kv.resp.values import Encoded
 from resp_kv.routing.across.messages import bundled
+from resp_kv.routing.across.pins import FEW_KEYS
 
 STEP_REQUEST = b"%"
 EXEC = load()[b"exec"]
 DAMAGED = "a damaged step of a transaction"
 NO_LOG = refusal("NOQUORUM the level of this transaction is no majority of a partition's replicas now")
+cdef uint64_t RECENT_MS = 1000     # for which a plain write lets a leader expect further ones
 
 
 cdef StepJob make_step_job(Roster roster, Step step, Header header, list requests, Levels levels):
@@ -95,7 +100,7 @@ cdef class StepJob(Job):
         try:
             answers = run_step(context, router.locks.mark_waits, self.step, self.header, self.requests)
         except NeedsDisk:
-            if self.step != PIN and (<View>view).overlay.held_key is None:
+            if self.pins_keys() and self.step != PIN and (<View>view).overlay.held_key is None:
                 self.pin(pins, view, self.requests)        # or plain writes would come in while it reads
             need_all(view, self.stored)
             raise
@@ -103,7 +108,7 @@ cdef class StepJob(Job):
             return None
         if self.step in (HOLD, HOLD_FIRST):
             self.messages = [one for one in self.messages if not misses_among([one])]      # they come later
-        if self.pins_keys():
+        if self.pins_keys() or self.expects_plain_writes(view, router, answers):
             self.pin(pins, view, [request for request, answer in zip(self.requests, answers)
                                   if answer.verdict == DONE])
         elif pins.by_part and (releases or self.step in (CHECK, VALIDATE, UNPIN)):
@@ -114,9 +119,20 @@ cdef class StepJob(Job):
             self.messages = bundled(context.real, self.header, self.messages, self.report)
         return Encoded(encoded_answers(self.step, answers))
 
+    def expects_plain_writes(self, View view, router, list answers):
+        """Return whether this is a HOLD of many keys whose check would probably fail, since some of them have
+        just been set, or writes have just met other pins. The leader then pins them unasked. At a distance
+        that would not do without detours."""
+        if self.step not in (HOLD, HOLD_FIRST) or len(self.stored) - len(self.requests) <= FEW_KEYS or (
+                view.coordinator.roster.farthest_ms or router.node.cluster_version < PINS):
+            return False
+        cdef uint64_t since_ms = view.clock.now_ms - RECENT_MS
+        return router.locks.mark_waits.plain_write_ms >= since_ms or (
+            has_plain_write(answers, since_ms << LOGICAL_BITS))
+
     def pin(self, pins, View view, list requests):
         """Where no leader can be elected, no write could wait in the log."""
-        for request in requests if view.leader is not None and self.pins_keys() else ():
+        for request in requests if view.leader is not None else ():
             pins.add(self.header, request, self.step != PIN)
 
     cpdef bytes encoded(self, scripts=None, bint with_texts=False):
@@ -129,6 +145,16 @@ cdef class StepJob(Job):
         for part in self.requests:
             write_part(out, part, fields_of_request(self.step, part))
         return out.start[:out.size]
+
+
+cdef bint has_plain_write(list answers, uint64_t since_hlc) except -1:
+    cdef Part answer
+    cdef Share share
+    for answer in answers:
+        for share in answer.shares:
+            if share.version.hlc >= since_hlc and is_plain_actor(share.version.actor):
+                return True
+    return False
 
 
 cdef bint is_ordered(View view) except -1:

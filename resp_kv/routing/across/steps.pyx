@@ -312,7 +312,7 @@ cdef class Run:
         """Only an attempt that holds nothing may wait for a command that waits itself."""
         cdef Share share
         for share in request.shares:
-            if self.mark_waits.is_reserved(share.key, self.view.execution):
+            if self.mark_waits.is_reserved(share.key, self.view.execution, self.header.age_hlc):
                 reached("an attempt leaves a key to a starving command")
                 if not self.has_other_keys(request):
                     self.view.meet_mark(share.key, RESERVED)

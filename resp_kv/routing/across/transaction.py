@@ -15,10 +15,10 @@ from resp_kv.routing.across.bounds import TOO_LARGE, refusal_of_sizes
 from resp_kv.routing.across.detours import Detours
 from resp_kv.routing.across.division import Divided, Joined
 from resp_kv.routing.across.parts import Header, Part, Share, Step, Verdict, new_part
+from resp_kv.routing.across.pins import FEW_KEYS
 from resp_kv.routing.across.rounds import Round, answer_after, scope_of
 
 READINGS_MAX = 2                   # after which one that only reads holds its keys, if it cannot pin them
-FEW_KEYS = 10
 ABOUT_THE_STEP = re.compile("the outcome (of the write )?is unknown: |; the write may still take effect")
 
 Then = Callable[[bytes | None, Failure | None], object]

@@ -68,6 +68,28 @@ def test_the_second_try_ends_beside_writers(commands, others):
         assert total(cluster, "pinned_keys") == 0
 
 
+@pytest.mark.parametrize("commands", [WRITER, MIXED], ids=["writer", "mixed"])
+def test_the_first_try_ends_if_many_keys_were_being_set_before(commands):
+    with five_nodes() as cluster:
+        client = cluster.connect(0)
+        with steady(cluster, "SET {} 1".format):
+            cluster.wait_ms(50)
+            assert len(client.pipeline(*commands)) == len(commands) - 2
+        assert total(cluster, "attempts") == 1
+        cluster.wait_ms(20)
+        assert total(cluster, "pinned_keys") == 0
+
+
+@pytest.mark.parametrize(("count", "pause_ms"), [(5, 0), (len(KEYS), 1500)], ids=["few", "quiet"])
+def test_a_first_try_pins_no_other_keys(count, pause_ms):
+    with five_nodes() as cluster:
+        client = cluster.connect(0)
+        client.pipeline(*[("SET", key, 1) for key in KEYS])
+        cluster.wait_ms(pause_ms)
+        stop_before(cluster, Step.CHECK, client, multi(*[f"SET {key} t" for key in KEYS[:count]]))
+        assert total(cluster, "pinned_keys") == 0
+
+
 def test_readers_at_all_nodes_take_turns_beside_writers():
     with five_nodes() as cluster, steady(cluster, "SET {} 1".format):
         replies = [begin(cluster.connect(node % 5), READER) for node in range(10)]

@@ -24,6 +24,13 @@ def check_history(requests):
     check_linearizable(chained(steps + list(expiries_of(steps))))
 
 
+def check_family(requests, family):
+    """The same for the keys that begin with one letter."""
+    steps = all_steps(possibly_effective(requests))
+    parts = [step.part_for(family) for step in steps + list(expiries_of(steps))]
+    check_linearizable(chained([part for part in parts if part is not None]))
+
+
 def possibly_effective(requests):
     return [one for one in requests if one.result == OK or (one.result != NO and one.writes)]
 

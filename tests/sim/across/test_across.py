@@ -46,6 +46,26 @@ def test_nothing_overtakes_a_transaction_that_has_read_its_key(seed):
 
 
 @pytest.mark.slow
+def test_nor_does_a_set_that_the_lease_holder_has_stored_beside_another_leader(search):
+    search.reach(across_three, marks("the acknowledgement of a write waits for its tie"), first=43074)
+
+
+@pytest.mark.slow
+def test_a_set_that_has_failed_removes_no_field_of_a_hash():
+    passed(across_three(43957))
+
+
+@pytest.mark.slow
+def test_a_set_that_full_disks_have_refused_ends_no_watch():
+    passed(across(21652))
+
+
+@pytest.mark.slow
+def test_only_the_keys_of_a_set_that_passes_a_waived_fence_lose_their_order(search):
+    search.reach(lambda seed: across(seed, "wipe"), shows(lambda world: world.waivers.families), first=41098)
+
+
+@pytest.mark.slow
 def test_a_step_that_reaches_a_former_replica_is_sent_again():
     assert not passed(across(990236)).failed
 

@@ -20,15 +20,11 @@ from tests.sim.whole.world import CLOCK_STEP_US
 
 def check_history(requests):
     """`requests` are in the order in which they were sent. Raises Anomaly."""
-    steps = all_steps(possibly_effective(requests))
+    check_steps(all_steps(possibly_effective(requests)))
+
+
+def check_steps(steps):
     check_linearizable(chained(steps + list(expiries_of(steps))))
-
-
-def check_family(requests, family):
-    """The same for the keys that begin with one letter."""
-    steps = all_steps(possibly_effective(requests))
-    parts = [step.part_for(family) for step in steps + list(expiries_of(steps))]
-    check_linearizable(chained([part for part in parts if part is not None]))
 
 
 def possibly_effective(requests):

@@ -66,6 +66,11 @@ def test_only_the_keys_of_a_set_that_passes_a_waived_fence_lose_their_order(sear
 
 
 @pytest.mark.slow
+def test_a_read_may_show_a_set_that_full_disks_have_refused():
+    passed(replace(across(500000222), markers=True))
+
+
+@pytest.mark.slow
 def test_a_step_that_reaches_a_former_replica_is_sent_again():
     assert not passed(across(990236)).failed
 

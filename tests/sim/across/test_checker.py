@@ -4,9 +4,10 @@ from functools import partial
 
 import pytest
 
-from tests.sim.across.checker import check_history
+from tests.sim.across.checker import all_steps, check_history, check_steps
 from tests.sim.across.legacy import check_legacy_history
 from tests.sim.across.request import Request
+from tests.sim.across.waivers import without_unlogged_reads
 from tests.sim.clock import EPOCH_MS
 from tests.sim.history import NO, OK, UNKNOWN
 from tests.sim.transactions.checker import Anomaly
@@ -140,3 +141,15 @@ def test_two_deletes_count_one_value_only_at_version_4():
     assert has_order(*history, (2, 9, "DEL s0", 0))
     assert not has_order(*history, (2, 9, "DEL s0", 1))
     assert has_legacy_order(*history, (2, 9, "DEL s0", 1))
+
+
+@pytest.mark.parametrize(("are_full", "outcome", "shown", "expected"), [
+    (True, UNKNOWN, "v2", True), (False, UNKNOWN, "v2", False), (True, "OK", "v2", False),
+    (True, UNKNOWN, "v3", False)])
+def test_a_read_may_show_a_failed_set_only_while_most_disks_are_full(are_full, outcome, shown, expected):
+    def check(requests):
+        check_steps(without_unlogged_reads(all_steps(requests), requests, lambda *_: are_full))
+
+    assert has_order((0, 1, "SET s0 v1", "OK"), (2, 3, "SET s0 v2", outcome),
+                     (4, 5, "MULTI GET s0; GET s1", [shown, None]), (6, 7, "GET s0", "v1"),
+                     check=check) == expected

@@ -5,7 +5,7 @@ from dataclasses import replace
 from itertools import combinations
 
 from tests.sim.across.canaries import CANARIES
-from tests.sim.across.checker import check_family, check_history
+from tests.sim.across.checker import check_history
 from tests.sim.across.client import Call, Client
 from tests.sim.across.crowd import Crowd
 from tests.sim.across.legacy import check_legacy_history
@@ -128,10 +128,9 @@ class AcrossWorld(CallWorld):
         try:
             check(requests)
         except Anomaly:
-            if not (self.waivers.families and self.options.orders_plain_commands):
+            if not (self.options.orders_plain_commands and self.waivers.apply()):
                 raise
-            for family in sorted(set(self.options.families) - self.waivers.families):
-                check_family(requests, family)
+            self.waivers.check_rest(requests)
 
     def check_unnoticed(self, requests):
         is_timed = self.options.layout == "dead" and not self.options.is_distant

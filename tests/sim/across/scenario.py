@@ -123,6 +123,8 @@ def draw_layout(options, random):
         options.flushing = random.choice((0, 0.02, 0.05))
     if layout == "dead":                   # the two seconds are promised for near nodes
         options.delay_ms, options.slowness = min(options.delay_ms, 1), 1
+        if options.crowd:                  # it outgrows the cache, so slow disks take longer without a fault
+            options.load_ms = 1
     elif layout == "moves" or (layout == "calm" and random.random() < 0.25):
         options.places, aim = ([random.sample(range(NODES), 3) for _ in range(PARTITIONS)] for _ in range(2))
         options.moves = ((draw_moment(options, random) - 300, aim),)

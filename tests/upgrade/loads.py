@@ -38,7 +38,7 @@ class Load(threading.Thread):
                 self.acknowledged.append(self.tried)
             except redis.RedisError as error:
                 if not was_away and self.node not in self.away:
-                    self.errors.append(f"{time.strftime('%T')} {self.name}: {error!r}")
+                    self.errors.append(f"{time.strftime('%T')} {self.name}: {error!r} {error}")
                 self.client.connection_pool.disconnect()
             except AssertionError as error:
                 self.errors.append(f"{time.strftime('%T')} {self.name} has read a wrong result: {error}")

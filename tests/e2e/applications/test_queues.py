@@ -3,6 +3,7 @@ another node of a cluster.
 """
 
 import os
+import signal
 import subprocess
 import sys
 from datetime import timedelta
@@ -33,6 +34,16 @@ def jobs(doors, monkeypatch):
     jobs.app.close()
 
 
+@pytest.fixture
+def restored_signals():
+    """RQ's worker leaves its handlers behind. They would turn Ctrl-C into the failure of a later test."""
+    before = {number: signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM)}
+    yield
+    for number, handler in before.items():
+        signal.signal(number, handler)
+
+
+@pytest.mark.usefixtures("restored_signals")
 def test_rq(doors, jobs, monkeypatch):
     from rq import Queue, SimpleWorker
 

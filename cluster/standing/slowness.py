@@ -63,6 +63,7 @@ class Peer:
         self.sent_ms: int | None = None        # of the first ping that is not answered yet
         self.repeated_ms = 0                   # of the last one
         self.was_busy = False                  # since then
+        self.spared_until_ms = 0               # its samples grow old while it is busy, unlike the others'
         self.heard_ms = self.cpu_ms = 0        # of the last answer
         self.slow_until_ms = self.hold_ms = 0
         self.was_near = False                  # at any time since its connection was opened
@@ -136,6 +137,7 @@ class Slowness:
         self.neighbours = living[:NEIGHBOURS] + living[-NEIGHBOURS:] if rest else living
         for member in filter(self.roster.is_busy, living):
             self.peers[member].was_busy = True
+            self.peers[member].spared_until_ms = now_ms + SPAN_MS_MIN
         if now_ms < max(self.own_until_ms, self.others_until_ms):
             for member in self.neighbours + self.one_more(rest):
                 self.ping(member, self.peers[member], now_ms)
@@ -187,6 +189,8 @@ class Slowness:
                   for member, found in recent.items()}
         held = {member for member in self.neighbours if now_ms < peers[member].slow_until_ms}
         for member, own in delays.items():
+            if now_ms < peers[member].spared_until_ms:
+                continue
             others = [delay.usual_ms for other, delay in delays.items() if other != member]
             if not own.is_late or not others or own.idle_ms < SLOW_FACTOR * median_low(others):
                 continue

@@ -176,3 +176,12 @@ def test_a_node_sends_ten_pings_a_second_however_many_there_are(nodes):
     observer, pings = Observer("a" * nodes), []
     observer.run(10_000, dict.fromkeys(range(nodes), lambda now_ms: pings.append(now_ms) or 0))
     assert 90 <= len(pings) <= 100
+
+
+def test_a_busy_member_is_not_judged_by_a_time_in_which_all_were_late(observer):
+    assert observer.run(4000, dict.fromkeys((1, 2), lambda _: 80)) == []
+    observer.busy, ends_ms = (1,), observer.monotonic_ms + 6000
+    delays = {1: lambda now_ms: max(0, ends_ms - now_ms)}
+    assert observer.run(6000, delays) == []
+    observer.busy = ()
+    assert observer.run(3000, delays) == []

@@ -76,6 +76,7 @@ class Options(NamedTuple):
     lease_reads: bool = True
     leader_affinity_rate: int = 1000
     cores: float = 1.0                     # how much of a processor the node may use, at most 1
+    machine_cores: int = 1
     hint_window_ms: int = 3 * 3_600_000
     hint_bytes_max: int = 1 << 30          # for each member
     reviews_hints: bool = False            # for a store whose compactions leave markers
@@ -166,6 +167,7 @@ class ClusterNode(membership.Events):
         self.standings.handover.use_leases(options.lease_reads)
         self.coordinator.affinity.rate_min = options.leader_affinity_rate
         self.coordinator.affinity.consolidation.cores = options.cores
+        self.coordinator.affinity.consolidation.machine_cores = options.machine_cores
         hints.window_ms, hints.bytes_max = options.hint_window_ms, options.hint_bytes_max
         self.reviews_hints = options.reviews_hints
         self.journal.entries_max = options.journal_entries_max

@@ -5,7 +5,8 @@ costs a job, frames and answers of its own, however few commands it has. With on
 batch. Without pipelines, that leader then does about as much as each of three did, and the others half of it.
 
 One core must not become the limit of the cluster, though. So consolidation ends when the leader's loop is
-saturated, and no node tries again until the load has halved.
+saturated, and no node tries again until the load has halved. Spreading takes about half as much CPU again,
+so it cannot help nodes that share one machine with fewer cores than nodes.
 
 docs/decisions/0094-one-leader-under-light-load.md has the alternatives.
 """
@@ -16,6 +17,7 @@ SATURATED_SHARE = 0.9          # of the processor time that a loop can get
 RETRY_SHARE = 0.5              # of the load at which a leader was saturated
 REMEMBER_MS = 600_000          # that load, since the commands may become cheaper
 STRAY_SHARE_MIN = 1 / 3        # a plain client of three nodes has two thirds, and a cluster client none
+LOOPBACK = ("127.", "::1:")
 
 
 class Counts(NamedTuple):
@@ -32,12 +34,14 @@ class Counts(NamedTuple):
 
 
 class Consolidation:
-    """`cores` is how much of a processor this node may use, at most 1."""
+    """`cores` is how much of a processor this node may use, at most 1. Its machine has `machine_cores`."""
 
     def __init__(self, env: Any, roster: Any) -> None:
         self.env = env
         self.roster = roster
         self.cores = 1.0
+        self.machine_cores = 1
+        self.loopback_members = 0                          # all members, if they share this machine; else 0
         self.has_all_copies = False                        # each member has all partitions
         self.cpu_ms: int = env.cpu_ms()
         self.busy_share = 0.0                              # of a processor, fading
@@ -47,6 +51,8 @@ class Consolidation:
     def use_members(self, present: list[int]) -> None:
         """Otherwise batches are divided by their replicas anyway."""
         self.has_all_copies = all(plan.count == plan.readable == len(present) for plan in self.roster.plans)
+        is_one_machine = all(self.roster.name_of(member).startswith(LOOPBACK) for member in present)
+        self.loopback_members = len(present) if is_one_machine else 0
 
     def is_possible(self) -> bool:
         return self.has_all_copies and not self.roster.farthest_ms
@@ -57,7 +63,8 @@ class Consolidation:
         self.busy_share = fading * self.busy_share + (1 - fading) * used_ms / elapsed_ms
 
     def is_saturated(self) -> bool:
-        return self.busy_share > SATURATED_SHARE * self.cores
+        """Return whether this node has no time left, while the others could use cores of their own."""
+        return self.busy_share > SATURATED_SHARE * self.cores and self.loopback_members <= self.machine_cores
 
     def note_saturation(self, load: float) -> None:
         """One leader could not carry this load of all nodes."""

@@ -582,4 +582,5 @@ class ClusterShell(Events):
             reviews_hints=True,
             journal_entries_max=get("conflict-journal-max-len"),
             leader_affinity_rate=get("leader-affinity-rate"), cores=min(1.0, cpu_quota(Path("/")) or 1.0),
+            machine_cores=os.cpu_count() or 1,
             repair=RepairOptions(interval_ms=get("repair-interval") * 1000).at_rate(get("repair-rate-limit")))

@@ -2,10 +2,12 @@
 
 import random
 from contextlib import contextmanager
+from types import SimpleNamespace
 
 import pytest
 
 from cluster.bus.affinity import IDLE_MS, PAUSE_MS, PERIOD_MS
+from cluster.bus.consolidation import Consolidation
 from tests.sim.costs.cluster import simulated
 
 KEYS = [f"key:{number}" for number in range(2000)]
@@ -129,3 +131,13 @@ def test_a_saturated_leader_ends_it_until_the_load_has_halved(cores):
             machine.node.coordinator.affinity.rate_min = RATE // 4
         cluster.load(clients, pipelines("INCR"), 5000, pause_ms=150)
         assert favoured(cluster) >= 0
+
+
+@pytest.mark.parametrize(("host", "machine_cores", "is_saturated"), [
+    ("127.0.0.1", 2, False), ("::1", 2, False), ("127.0.0.1", 3, True), ("10.0.0.1", 2, True)])
+def test_a_full_core_is_no_reason_to_spread_where_the_others_share_too_few(host, machine_cores, is_saturated):
+    roster = SimpleNamespace(plans=[], name_of=lambda member: f"{host}:{7000 + member}")
+    consolidation = Consolidation(SimpleNamespace(cpu_ms=int), roster)
+    consolidation.use_members([0, 1, 2])
+    consolidation.busy_share, consolidation.machine_cores = 1.0, machine_cores
+    assert consolidation.is_saturated() == is_saturated

@@ -197,9 +197,13 @@ def has_large_blocks(tables):
 
 def is_single_level(version, options):
     """Return whether level 1 has outgrown its usual size, and may go on without a level below it. That
-    needs a level 0 which waits for many tables."""
-    return (options.level_bytes_base <= version.level_bytes(1) < options.single_level_bytes_max
-            and not any(version.levels[2:]) and not has_large_blocks(version.levels[1]))
+    needs a level 0 which gathers many bytes. It gathers few if the same keys are written all the time."""
+    level1_bytes = version.level_bytes(1)
+    if not options.level_bytes_base <= level1_bytes < options.single_level_bytes_max or (
+            any(version.levels[2:]) or has_large_blocks(version.levels[1])):
+        return False
+    return (len(version.levels[0]) < level0_tables_due(version, options)
+            or LEVEL_RATIO_MIN * version.level_bytes(0) >= level1_bytes)
 
 
 def level_sizes(version, options):

@@ -287,3 +287,10 @@ def test_level_1_goes_down_when_the_disk_has_no_room_to_merge_all_of_it():
 def test_a_level_1_of_large_blocks_does_not_stay_alone():
     version = version_of([], [table(1, file_bytes=10_000, raw_bytes=1 << 20, blocks=1)])
     assert choose(version, SINGLE).is_move
+
+
+@pytest.mark.parametrize(("flushed_bytes", "levels"), [(700, (0, 1)), (600, (1, 2))])
+def test_level_1_goes_down_rather_than_be_merged_with_a_small_level_0(flushed_bytes, levels):
+    level0 = [table(number, file_bytes=flushed_bytes) for number in (4, 3, 2)]
+    choice = choose(version_of(level0, [table(1, file_bytes=10_000)]), SINGLE)
+    assert (choice.level, choice.target) == levels

@@ -13,6 +13,7 @@ elect, except for those that an operator has given up.
 """
 
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any, NamedTuple, Protocol
 
 from cluster.commits.entries import tail_versions
@@ -84,6 +85,7 @@ class Election:
         self.turned_away_ms = 0                                # since when a demoted candidate gets no vote
         self.head_start_ms = 0                                 # when that of the last vote ends
         self.establish_until_ms = self.recovery_ms = 0
+        self.follows_open_term = False                         # of this node's last victory
         self.long_vote: tuple[int, Any] | None = None          # the term and link of the last one sent
         self.is_proceeding = self.has_changed = False
         self.surveys: dict[int, Survey] = {}                   # by the number of their current round
@@ -183,6 +185,13 @@ class Election:
         return self.leader.role is Role.LEADER and self.env.monotonic_ms < self.began_ms + self.length_ms(
             timers.INTERIM) and self.roster.distance_at(self.plan, self.leader.level) != 0
 
+    def expects_rivals(self) -> bool:
+        """Return whether this node is such a leader, and has to expect rivals: the term before has not
+        ended in order, or another replica is preferred. Its followers must turn them away too, since their
+        votes would end its term. So it keeps renewing its lease, also while its commands only read."""
+        return self.is_new_at_distance() and bool(
+            self.follows_open_term or self.roster.preferred(self.plan, self.leader.level) != self.roster.me)
+
     def tick(self) -> None:
         if not self.roster.is_patient(self.plan):
             self.refuse_overdue()
@@ -239,7 +248,8 @@ class Election:
                 self.step()
         finally:
             self.is_proceeding = False
-        self.leader.is_awaited = bool(self.waiters or self.deferred or self.pauses or self.establish_until_ms)
+        self.leader.is_awaited = bool(self.waiters or self.deferred or self.pauses or self.establish_until_ms
+                                      or self.expects_rivals())
         if self.leader.is_awaited:
             self.logs.campaigns[self] = None
         else:
@@ -279,6 +289,9 @@ class Election:
                     self.leader.establish()
                 except StoreError:
                     return                 # whoever needs the term asks again
+        if self.expects_rivals():
+            with suppress(StoreError):
+                self.leader.propose_empty()
 
     def take_waiters(self) -> list[Waiter]:
         waiters, self.waiters = self.waiters, []
@@ -422,6 +435,7 @@ class Election:
         self.log.leader, self.target_until_ms, self.has_changed = -1, 0, True
         try:
             self.log.promise(term)
+            self.follows_open_term = self.log.is_undecided
             self.leader.begin(plan, term, tail)
         except StoreError as error:
             self.give_up_for_room(error)

@@ -178,3 +178,24 @@ def test_a_question_that_was_lost_with_its_connection_does_not_depose_a_distant_
         cluster.network.block(pairs, -1)
         cluster.wait_ms(2000)
         assert (client.call("INCR", "n"), elections(cluster)) == (2, 1)
+
+
+def test_followers_stay_bound_to_a_new_leader_while_it_recovers_and_its_first_command_reads():
+    """Otherwise some of them would vote for a rival that the leader itself turns away."""
+    with simulated("aaabbbccc", 300, jitter=0.1) as cluster:
+        first, *others = cluster.replicas_of("{t}n")
+        cluster.connect(first).call("INCR", "{t}n")
+        cluster.connect(first).ask([("INCR", "{t}n")], lambda _: None)
+        cluster.wait_ms(200)
+        cluster.machines[first].crash(False)
+        nodes = [cluster.machines[other].node for other in others]
+        logs = [next(leader.log for leader in node.coordinator.logs.leaders.values() if leader.log.accepted)
+                for node in nodes]
+        old_term, replies, unbound = logs[0].accepted, [], set()
+        cluster.connect(others[0]).ask([("INCR", "{t}other")], replies.append)
+        while not replies:
+            cluster.wait_ms(10)
+            unbound |= {node.coordinator.roster.me for node, log in zip(nodes, logs, strict=True)
+                        if log.accepted > old_term and log.leader >= 0
+                        and log.lease_ms <= node.coordinator.env.steady_ms()}
+        assert (replies, unbound) == ([1], set())

@@ -37,7 +37,7 @@ def no_quorum(roster, request, writing, level=None):
     needed, got = request.tally.need.total, request.tally.need.counted(request.tally.acks)
     text = (f"NOQUORUM {counted(needed, 'response was', 'responses were')} required but only "
             f"{counted(got, 'replica', 'replicas')} responded "
-            f"({of_level(level or request.level, writing, silent_in(roster, request, writing))})")
+            f"({of_level(level or request.client_level, writing, silent_in(roster, request, writing))})")
     if writing and request.may_take_effect:
         text += "; the write may still take effect"
     if request.text:
@@ -93,7 +93,7 @@ def timed_out(roster, request, writing, level=None):
     needed, got = request.tally.need.total, request.tally.need.counted(request.tally.acks)
     return too_late(f"{counted(needed, 'response was', 'responses were')} required and "
                     f"{counted(got, 'replica', 'replicas')} responded", roster, request.timeout_ms,
-                    level or request.level, writing, silent_in(roster, request, writing))
+                    level or request.client_level, writing, silent_in(roster, request, writing))
 
 
 def not_committed(roster, plan, timeout_ms, level, writing):
@@ -104,12 +104,13 @@ def not_committed(roster, plan, timeout_ms, level, writing):
 def not_relayed(roster, request):
     """The coordinator of a forwarded write has not said how that ended."""
     return too_late(f"the coordinator, {roster.name_of(request.target)}, did not answer", roster,
-                    request.timeout_ms, request.level, True, [])
+                    request.timeout_ms, request.client_level, True, [])
 
 
 def write_unfinished(roster, request):
     """A read has waited in vain for the end of the write that it has found."""
-    return too_late("a write of the key did not end", roster, request.timeout_ms, request.level, False, [])
+    return too_late("a write of the key did not end", roster, request.timeout_ms, request.client_level, False,
+                    [])
 
 
 def too_late(what, roster, timeout_ms, level, writing, silent):

@@ -81,6 +81,11 @@ cdef class Course:
 @cython.no_gc              # no cycle outlives a request: its sink is let go when it is told
 cdef class Request:
     @property
+    def client_level(self):
+        """The level that its client has chosen, which errors name."""
+        return self.level
+
+    @property
     def succeeded(self):
         return self.result == SUCCESS
 

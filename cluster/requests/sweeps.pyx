@@ -449,5 +449,5 @@ cdef weakest_part(Sweep request):
         mask_of([position for position, member in enumerate(members) if mask >> member & 1])
         for mask in (answers.open, answers.acks, answers.refused)]
     return SimpleNamespace(
-        plan=SimpleNamespace(replicas=members), tally=tally, level=request.level, text=request.text,
-        timeout_ms=request.timeout_ms, may_take_effect=request.may_take_effect)
+        plan=SimpleNamespace(replicas=members), tally=tally, client_level=request.level,
+        text=request.text, timeout_ms=request.timeout_ms, may_take_effect=request.may_take_effect)

@@ -57,6 +57,9 @@ or has failed, its leader keeps that account (`Entry.exposed`).
 
 cimport cython
 from cluster.bus.results cimport NO_QUORUM
+from cluster.bus.wire cimport ONCE
+
+from cluster.quorum.levels import SERIAL
 
 cdef uint32_t[8] NEXT_STATES               # a bit for each WriteState
 NEXT_STATES[<int>STAMPED] = 1 << STORING | 1 << AT_COORDINATOR | 1 << AT_DELEGATE
@@ -72,6 +75,10 @@ NEXT_STATES[<int>IN_LOG] = 1 << STORING
 @cython.no_gc
 cdef class StampedRequest(Request):
     """A request that changes replicas: a Write, or a Sweep (sweeps.pyx)."""
+
+    @property
+    def client_level(self):
+        return SERIAL if self.flags & ONCE else self.level
 
     @property
     def may_take_effect(self):

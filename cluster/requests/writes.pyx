@@ -130,7 +130,7 @@ cdef class Writes(Course):
             # Forwarded before, and taken over since: somebody may have it.
             return self.requests.finish(request, NO_QUORUM, (
                 outcome.no_quorum(self.roster, request, True) if request.exposure != UNSENT
-                else outcome.refused_at_once(self.roster, request.plan, request.level, True)))
+                else outcome.refused_at_once(self.roster, request.plan, request.client_level, True)))
         if request.hlc == 0:
             self.stamp(request)
         return self.send_round(request)

@@ -213,6 +213,11 @@ def test_a_scan_needs_its_read_level_in_a_transaction_or_script_without_keys(nod
             assert ["read level ALL" in error for error in errors] == [True] * (level == "ALL"), errors
 
 
+def test_a_plain_write_names_the_level_serial_although_it_runs_at_quorum(nodes):
+    stop_others(nodes, (1,))
+    assert "write level SERIAL" in str(nodes.ask(1, "KV.CONSISTENCY WRITE SERIAL", "SET key 1"))
+
+
 def test_each_command_that_uses_stored_data_has_an_example():
     rows = [each for row in load().values() for each in (row.subcommands.values() or [row])]
     with_data = {row.name for row in rows

@@ -20,6 +20,7 @@ from tests.e2e.two_servers import TIMEOUT_S, Link, redis_server
 
 QUICK = ("--repl-diskless-sync-delay", "0", "--repl-backlog-size", "32mb", "--hz", "100")
 SOON_MS = 10                     # what expires so soon is not compared
+FIELD_DEADLINE_MS_MAX = (1 << 46) - 1          # as in Redis; Valkey takes later ones
 GONE = -2                        # the deadline of a key or field that has expired since its value was read
 
 
@@ -180,8 +181,8 @@ def contents(server, databases=range(4), *, is_following=False):
                 if kind == b"string" and value.startswith(b"HYLL"):        # only Redis caches the count
                     value = value[:8] + value[16:]
                 if kind == b"hash":
-                    value = [(pair, real_time(time_ms)) for pair, time_ms in zip(*value, strict=True)
-                             if is_live(time_ms)]
+                    value = [(pair, min(real_time(time_ms), FIELD_DEADLINE_MS_MAX))
+                             for pair, time_ms in zip(*value, strict=True) if is_live(time_ms)]
                 if is_live(deadline_ms) and value != []:
                     found[database, key] = kind, value, real_time(deadline_ms)
     return found

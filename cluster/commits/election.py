@@ -196,6 +196,9 @@ class Election:
         if not self.roster.is_patient(self.plan):
             self.refuse_overdue()
         self.proceed()
+        if self.expects_rivals():          # once per tick, since a near majority answers at once
+            with suppress(StoreError):
+                self.leader.propose_empty()
 
     def refuse_overdue(self) -> None:
         now_ms, waiters = self.env.monotonic_ms, self.waiters
@@ -289,9 +292,6 @@ class Election:
                     self.leader.establish()
                 except StoreError:
                     return                 # whoever needs the term asks again
-        if self.expects_rivals():
-            with suppress(StoreError):
-                self.leader.propose_empty()
 
     def take_waiters(self) -> list[Waiter]:
         waiters, self.waiters = self.waiters, []

@@ -74,7 +74,7 @@ def test_without_redis_py_the_sentence_says_what_to_install():
 def test_the_words_of_the_server_are_known_here():
     """The fate of a write hangs on words that the cluster writes."""
     class Request:
-        text, timeout_ms, level = "", 5, 2
+        text, timeout_ms, client_level = "", 5, 2
         may_take_effect = True
         plan = SimpleNamespace(replicas=())
         tally = SimpleNamespace(acks=1, refused=0, older=0, beside=0, fenced=0,

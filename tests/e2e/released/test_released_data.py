@@ -10,7 +10,8 @@ from cluster.placement.keys import HINTS_FIRST
 from engine import Engine
 from resp_kv.cli.backups.target import Target
 from resp_kv.shell.cluster.unsynced import boot_id
-from resp_kv.shell.storage.own_files import UNSYNCED_FILE
+from resp_kv.shell.storage.own_files import SUPERBLOCK_FILE, UNSYNCED_FILE
+from resp_kv.shell.superblock import superblock_id
 from tests.e2e.cluster import FEW_PARTITIONS, SMALL
 from tests.e2e.damage.rig import await_refill
 from tests.e2e.released.contents import differences, live_keys
@@ -44,11 +45,14 @@ OPTIONS = (*SMALL, "--hint-window", str(2**31 - 1))        # the hints of a fixt
 
 
 def unpack(release, name, folder):
-    """Return the fixture's expected replies. Its killed nodes count as killed since this machine's boot."""
+    """Return the fixture's expected replies. Its killed nodes count as killed since this machine's boot,
+    and since the folder's file system was mounted."""
     with tarfile.open(RECORDED / release / f"{name}.tar.xz") as tar:
         tar.extraction_filter = getattr(tarfile, "data_filter", None)        # from Python 3.11.4 on
         tar.extractall(folder)
     note_boot(folder, boot_id())
+    for path in folder.glob(f"node*/data/{SUPERBLOCK_FILE}"):
+        path.write_bytes(superblock_id(str(path.parent)) or b"")
     return json.loads((folder / "expected.json").read_text())
 
 

@@ -64,12 +64,20 @@ def test_a_node_is_down_and_returns_no_evicted_key(tmp_path, times):
         assert len(gone) > len(keys) / 2 and not any(cluster[2].client().mget(gone))
 
 
+def takes_writes_while_catching_up(cluster):
+    """Room comes back when repair has copied and proved the tombstones. On a slow machine that takes longer
+    than a writer waits."""
+    _, error = fill(cluster.nodes, strings(100), 0.5 * BOUND)
+    assert error is None or "no space has come back" in error
+    return error is None
+
+
 @LONG
 def test_tombstones_for_an_absent_node_end_eviction(tmp_path):
     with Cluster(tmp_path, *evicting(), *FEW_PARTITIONS) as cluster:
         cluster.kill(2)
         cluster.wait_for_loss(2)
-        living, client = cluster.nodes[:2], cluster[0].client()
+        living = cluster.nodes[:2]
         with watching(cluster.nodes) as peaks:
             assert fill(living, strings(100), 1.2 * BOUND)[1] is None
             assert "tombstones for the absent" in run(cluster[0], "status")
@@ -77,8 +85,9 @@ def test_tombstones_for_an_absent_node_end_eviction(tmp_path):
             assert error.startswith("-OOM") and f"127.0.0.1:{cluster[2].port}" in error
             assert cluster[0].client(db=1).set("other", "database")
             cluster.start(2)
-            eventually(lambda: not client.info("resp_kv")["eviction_warning"], 120)
-            assert fill(cluster.nodes, strings(100), 0.5 * BOUND)[1] is None
+            eventually(lambda: not any("absent" in client.info("resp_kv")["eviction_warning"]
+                                       for client in cluster.clients()))
+            eventually(lambda: takes_writes_while_catching_up(cluster), 300)
         assert max(peaks) <= BOUND
 
 

@@ -79,10 +79,20 @@ def pytest_collection():
     gc.disable()
 
 
+def extend_timeout(item, seconds):
+    """A simulation at idle priority waits for the other tests, so --timeout also lengthens its own limit."""
+    own = item.get_closest_marker("timeout")
+    if own is not None and own.args[0] < seconds:
+        item.add_marker(pytest.mark.timeout(seconds), append=False)
+
+
 def pytest_collection_modifyitems(config, items):
     searching = [item for item in items if folder_of(item) == "sim" and "search" in item.fixturenames]
     for item in searching:
-        item.add_marker(pytest.mark.timeout(max(SEARCH_SECONDS, config.option.timeout or 0)))
+        item.add_marker(pytest.mark.timeout(SEARCH_SECONDS))
+    for item in items:
+        if folder_of(item) == "sim":
+            extend_timeout(item, config.option.timeout or 0)
     if config.option.refresh_seeds:
         items[:] = searching
     if config.option.level:

@@ -138,7 +138,7 @@ class ObservedNode(ServingNode):
         for request in self.coordinator.requests.pending.values():
             if isinstance(request, Write) and request.rounds and request.value and (
                     request not in self.writing.values()):
-                self.note_delegated(request)
+                self.note_unexpected(request)
 
     def note_replies(self):
         for call, connection in list(self.sockets.items()):
@@ -152,8 +152,8 @@ class ObservedNode(ServingNode):
                 call.operation.seen = None
                 del self.reading[call.operation]
 
-    def note_delegated(self, request):
-        """Note the dot that this node has given to the SET of another node's client."""
+    def note_unexpected(self, request):
+        """Note the dot of a SET that is not in `writing`, such as that of another node's client."""
         for operation in self.world.operations:
             if operation.kind == "SET" and is_request_of(operation, request):
                 self.note_stamp(operation, request)
@@ -319,6 +319,8 @@ class Witness:
             stamps.had_no_leader |= error is not None and as_failure(error).definite
             then(error)
 
+        if self.world.stamps_of((request.hlc, request.actor)) is None:
+            self.world.running.note_unexpected(request)    # made in this turn, and pending no more
         if stamps := self.world.stamps_of((request.hlc, request.actor)):
             stamps.enter_log(request.hlc)
         write(log, request, yields_above, is_in_doubt, ended if stamps else then)

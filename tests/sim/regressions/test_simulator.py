@@ -1,5 +1,6 @@
 """Correct histories that the simulator has once rejected, and losses that it must not cause."""
 
+from dataclasses import replace
 from functools import partial
 from unittest.mock import patch
 
@@ -13,7 +14,8 @@ from tests.sim.elements.checkers import check_kept
 from tests.sim.elements.endings import may_hit
 from tests.sim.faults import Fault
 from tests.sim.history import OK, UNKNOWN, Key, Operation
-from tests.sim.observed import ObservedNode
+from tests.sim.observed import ObservedNode, Witness
+from tests.sim.run import options_of_seed
 from tests.sim.scenario import Options
 from tests.sim.scripted import ScriptedWorld
 from tests.sim.search import calls, passed
@@ -97,6 +99,14 @@ def test_a_read_that_another_replica_has_answered_is_judged_without_its_own_late
     search.reach(partial(Options, modes=("causal",), cold_disks=True, seal_chance=0.1, think_ms=5, clients=8,
                          lease_reads=False, operations=60, heal_ms=1200, burial=False, schedule=pauses),
                  calls(ObservedNode, "loaded", has_just_ended_a_read))
+
+
+def test_a_set_that_enters_the_log_in_its_first_turn_is_observed(search):
+    def is_unobserved(witness, write, log, request, *_):
+        return request.value and witness.world.stamps_of((request.hlc, request.actor)) is None
+
+    search.reach(lambda seed: replace(options_of_seed("", seed), markers=True),
+                 calls(Witness, "enter_log", is_unobserved), first=707304430)
 
 
 def test_a_node_that_is_replaced_before_it_has_kept_a_document_stays_outside():

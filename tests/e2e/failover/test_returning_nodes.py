@@ -118,7 +118,9 @@ def test_a_leader_that_is_stopped_for_nine_tenths_of_each_second_loses_the_lead(
         for _ in range(cluster.size(5, 20)):
             assert cluster.runner_of("any", others[0]) != first and cluster.slots(others[1]) == slots
             time.sleep(0.2)
-        assert b"slow" in row_of(cluster[others[0]])["standing"].values()
+        assert cluster.info(others[0])["slow_members"]
+        if cluster.is_whole:               # KV.LEADERS names no replicas for a spread database
+            assert b"slow" in row_of(cluster[others[0]])["standing"].values()
     if cluster.is_full:                    # that takes long, since it has to prove itself first
         check_lead_returns(cluster, "any", first, slots)
 

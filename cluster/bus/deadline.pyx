@@ -12,8 +12,9 @@ waits has a time-out, and under a series of faults they would add up. So one Dea
     a long queue moves at a distance       `renew_in_queue`: it begins again, within those ten time-outs
     this node has stood still              that time does not count
 
-At a distance, a few round trips look like work. So progress within the first time-out of an attempt only lets
-that attempt go on (`is_brief_work`). A renewal would give further attempts to a command that meets faults.
+Brief work, such as the fetch of a few items, only lets its own attempt go on (`is_brief_work`). A renewal
+would give further attempts to a command that meets faults. Work is brief for half a time-out, and for a whole
+one at a distance, where a few round trips look like work.
 
 Leases and the cut-off of a forwarded job (requests/remote.pyx) keep their own time, because safety depends on
 them.
@@ -122,7 +123,7 @@ cpdef Deadline new_deadline(Roster roster, uint32_t timeout_ms, uint32_t read_ti
 
 def is_brief_work(Roster roster, uint64_t worked_ms, uint32_t timeout_ms):
     """Return whether progress after so long is no reason to renew a Deadline."""
-    return roster.farthest_ms != 0 and worked_ms < timeout_ms
+    return worked_ms < (timeout_ms if roster.farthest_ms else timeout_ms // 2)
 
 
 cdef inline int64_t usual_timeout_ms(Roster roster, uint32_t timeout_ms) except -1:

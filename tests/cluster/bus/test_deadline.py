@@ -3,10 +3,12 @@
 
 import pytest
 
+from cluster.atomic.task import Levels
 from cluster.bus.deadline import new_deadline
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import QUORUM
-from tests.cluster.nodes import Asked
+from tests.cluster.nodes import Asked, increment
+from tests.cluster.tasks import FunctionTask, execution_of
 
 TIMEOUT_MS, READ_TIMEOUT_MS, SPAN_MS = 2000, 5000, 5500
 
@@ -65,6 +67,20 @@ def test_work_and_pauses_do_not_count(nodes):
     renewed.renew(roster)
     extended.extend(roster, 300)
     assert [one.remaining_ms(roster) for one in (renewed, extended, paused)] == [7500, 2300, 1500]
+
+
+@pytest.mark.parametrize("worked_ms, renewals", [(10, 0), (TIMEOUT_MS // 2 - 1, 0), (TIMEOUT_MS // 2, 1)])
+def test_only_long_work_renews_it(nodes, monkeypatch, worked_ms, renewals):
+    renewed = []
+    monkeypatch.setattr(FunctionTask, "prolong", lambda task: renewed.append(task) or 0)
+    nodes.hold(0, 1)
+    nodes.hold(0, 2)
+    execution = execution_of(nodes[0].coordinator, nodes[0].locks, [stored_key(0, b"a")], increment(b"a"),
+                             Levels(QUORUM, QUORUM, READ_TIMEOUT_MS, TIMEOUT_MS), print, 10_000, 100)
+    execution.start()
+    nodes.pass_ms(worked_ms)
+    execution.note_progress()
+    assert len(renewed) == renewals
 
 
 def test_a_request_ends_with_the_deadline_of_its_command(nodes):

@@ -1,4 +1,4 @@
-"""At a distance, the waits of a command that meets faults do not add up beyond its Deadline."""
+"""The waits of a command that meets faults do not add up beyond its Deadline."""
 
 from dataclasses import replace
 
@@ -27,6 +27,10 @@ pytestmark = pytest.mark.slow
 def test_a_client_is_answered_within_four_time_outs(scenario, seed, first_version):
     options = replace(SCENARIOS[scenario](seed), first_version=first_version)
     assert failure_of(mix_in(make_distant(options))) is None
+
+
+def test_a_fetch_of_a_few_items_from_near_replicas_gives_no_further_attempts():
+    assert failure_of(options_of_seed("shipped", 88)) is None
 
 
 def test_a_command_that_has_waited_at_an_interim_leader_gets_a_new_attempt_at_the_next(search):

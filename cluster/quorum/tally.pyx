@@ -8,7 +8,7 @@ Each field is a set of replicas, by their position in the plan, a bit each:
     older       has something newer than what was written
     beside      has taken it next to a version that its writer had not seen
     fenced      goes by a newer plan, and did nothing
-    bound       of `acks`: count only when others have heard of the write, whom they name (leases.pyx)
+    bound       have answered, but count only when others have heard of the write, whom they name (leases.pyx)
     hint_open   a stand-in was asked to keep a hint for it, and has not answered yet
     hinted      a stand-in keeps one
     own_hints   of these: this node itself, as soon as its log has it

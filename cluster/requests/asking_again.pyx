@@ -28,7 +28,10 @@ cdef int ask_again_when_due(Writes writes) except -1:
 
 cdef int ask_again(Writes writes, Write request) except -1:
     """A plain write goes to all replicas that have it, since an election may have committed what has missed
-    it. A replica that cannot be asked counts no more, because it may have renewed the lease meanwhile."""
+    it. A replica that cannot be asked counts no more, because it may have renewed the lease meanwhile.
+
+    A replica names a member also when it turns the write down. It must not enter `taken_by` then, or the
+    newer version that it has had all along would pass for one that has followed the write."""
     cdef Tally tally = request.tally
     cdef uint32_t bound = tally.bound, silent
     cdef uint32_t unheard = request.plan.everywhere & ~heard_by(tally) & ~request.taken_by
@@ -51,8 +54,9 @@ cdef int ask_again(Writes writes, Write request) except -1:
             continue
         if frame is None:
             frame = writes.frame_of(request, INSISTS, silent | NOBODY, unheard)
+        request.taken_by |= tally.acks & (1 << i)
         tally.acks &= ~(1 << i)
-        request.taken_by |= 1 << i
+        tally.older &= ~(1 << i)
         request.expose(PERHAPS_STORED)
         if writes.env.send(request.plan.members[i], frame):
             tally.ask(1 << i)

@@ -8,7 +8,7 @@ from cluster.placement.keys import stored_key
 from cluster.quorum.levels import QUORUM
 from cluster.versions.version import Version
 from resp_kv.routing.execute.plain_writes import Flag, PlainWrite, PlainWriteJob
-from tests.sim.costs.cluster import simulated
+from tests.sim.costs.cluster import PATIENCE_MS, simulated
 from tests.sim.costs.test_timers import errors_in, fail
 from tests.sim.run import options_of_seed
 from tests.sim.search import marks
@@ -117,3 +117,18 @@ def test_an_old_write_in_doubt_takes_effect_once(dcs, is_seen, is_decided, value
 def test_a_client_is_told_of_a_write_from_before_it_tracked_that_a_later_leader_commits(search):
     search.reach(lambda seed: replace(options_of_seed("distant", seed), markers=True),
                  marks("a recovered write is reported to tracking clients"), 866000059)
+
+
+def test_a_replica_that_has_turned_a_set_down_does_not_count_when_it_is_asked_again():
+    """The earlier SET has the later stamp. Its node holds the read lease, and is then cut off."""
+    dcs = "aaabb"
+    with simulated(dcs, 70, break_ms=(PATIENCE_MS, PATIENCE_MS)) as cluster:
+        holder = next(node for node in cluster.replicas_of("k") if dcs[node] == "a")
+        near, far = cluster.connect(holder), cluster.connect(dcs.index("b"))
+        cluster.load([near], lambda _: [("SET", "k", "first", "GET")], 2000, pause_ms=100)
+        cluster.machines[holder].offset_ms += 200
+        near.call("SET", "k", "earlier")
+        outward = [(holder, node) for node in range(len(dcs)) if node != holder]
+        cluster.network.block(outward + [pair[::-1] for pair in outward], 1)
+        assert far.call("SET", "k", "later") == b"OK"
+        assert far.call("GET", "k") == b"later"

@@ -389,7 +389,7 @@ cdef class Writes(Course):
         if ack.flags & AT_HOLDER and request.level == QUORUM and request.changes is None:
             make_final(request)
         if (request.taken_by & bit or request.owner == LOGGED_STAMP) and status in (SUPERSEDED, BESIDE):
-            status = APPLIED               # something newer has come since
+            status, request.beat = APPLIED, 0      # something newer has come since, so there is no mark
         elif status == SUPERSEDED and (request.exposure == FINAL or is_followed(self, request, &ack)):
             status, request.beat = APPLIED, 0      # no mark: that replica has something that this one lacks
         if status == APPLIED or (status == BESIDE and not request.flags & SOLE):

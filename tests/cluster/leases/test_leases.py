@@ -6,8 +6,10 @@ from contextlib import closing
 import pytest
 
 from cluster.atomic.task import Levels
+from cluster.placement.assignment import AT_REST, Assignment
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import (
+    ALL,
     EACH_QUORUM,
     LOCAL_QUORUM,
     QUORUM,
@@ -19,6 +21,7 @@ from cluster.versions.version import Version
 from tests.cluster.nodes import Asked, Nodes, increment
 from tests.cluster.requests.test_coordinator import sweep
 from tests.cluster.tasks import execution_of
+from tests.cluster.topology import changed
 
 LEASE_MS = 400
 
@@ -81,6 +84,24 @@ def test_one_read_is_enough_although_the_holder_was_behind(nodes):
     assert nodes.read(0, b"a").request.value == b"v" and asked(nodes)
     nodes.delivered.clear()
     assert nodes.read(0, b"a").request.value == b"v" and not asked(nodes)
+
+
+@pytest.mark.parametrize(("has_newer", "marks"), [(False, 1), (True, 0)])
+def test_a_write_that_begins_again_marks_no_key_of_which_a_replica_has_more(nodes, has_newer, marks):
+    """Node 1 has taken the write in its first round, so it counts in the second whatever it has by then."""
+    nodes.hold(0, 2)
+    written = nodes.write(0, b"a", b"v", level=ALL)
+    if has_newer:
+        nodes[1].whole.replica.apply_all([
+            Version(stored_key(0, b"a"), nodes[1].clock.now_ms + 1 << 16, 2, 0, 0, False, b"newer")])
+    same_replicas = Assignment(nodes.document.epoch + 1, AT_REST, (0, 1, 2), (0, 1, 2))
+    for node in nodes:
+        node.whole.use_document(changed(nodes.document, assignments=(same_replicas,)))
+    with_holder(nodes).pass_ms(150)        # the next renewal asks for a lease under the new plan
+    before = nodes[0].coordinator.stats()["lease_marks"]
+    nodes.let_go()
+    assert written.succeeded
+    assert nodes[0].coordinator.stats()["lease_marks"] - before == marks
 
 
 def test_a_partition_that_was_proved_needs_no_marks(nodes):

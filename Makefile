@@ -18,8 +18,8 @@ BIN := .venv/bin
 SIDE_BY_SIDE := -n $(WORKERS) --dist loadgroup --no-loadscope-reorder
 # Thousands of small nodes in one process: their large tables shall come from the system, which has them zeroed.
 # .ci/install unpacks promtool into build/tools.
-# Some tests run make, and must not inherit the options and variables of this one.
-TESTING := env -u MAKEFLAGS -u ARGS MALLOC_MMAP_THRESHOLD_=4000000 PATH="$$PATH:$(CURDIR)/build/tools/usr/bin"
+# Some tests run make or read SEEDS, and must not inherit the options and variables of this make.
+TESTING := env -u MAKEFLAGS -u ARGS -u SEEDS MALLOC_MMAP_THRESHOLD_=4000000 PATH="$$PATH:$(CURDIR)/build/tools/usr/bin"
 PYTEST := $(TESTING) $(BIN)/pytest
 CI_PYTEST := $(PYTEST) --level ci --durations 15
 WHEN_IDLE = $(shell chrt --idle 0 true 2> /dev/null && echo chrt --idle 0 || echo nice -n 19)

@@ -115,10 +115,17 @@ class ObservedNode(ServingNode):
             request = next((one for one in reversed(requests) if is_request_of(operation, one)), None)
             if request is not None:
                 self.writing[operation] = request
-                if operation.life_ms:
-                    operation.deadline_ms = self.clock.now_ms + operation.life_ms - EPOCH_MS
-            elif operation.kind != "DEL" and any(call.operation is operation for call in self.sockets):
+                self.note_deadline(operation)
+            elif operation.kind != "DEL" and self.has_client_of(operation):
                 self.expected.append(operation)
+
+    def has_client_of(self, operation):
+        return any(call.operation is operation for call in self.sockets)
+
+    def note_deadline(self, operation):
+        """A time to live counts by the clock of the client's node, in the turn that makes the request."""
+        if operation.life_ms:
+            operation.deadline_ms = self.clock.now_ms + operation.life_ms - EPOCH_MS
 
     def note_turn(self):
         if self.world.uncommitted:
@@ -156,6 +163,8 @@ class ObservedNode(ServingNode):
         """Note the dot of a SET that is not in `writing`, such as that of another node's client."""
         for operation in self.world.operations:
             if operation.kind == "SET" and is_request_of(operation, request):
+                if not operation.dots and self.has_client_of(operation):
+                    self.note_deadline(operation)
                 self.note_stamp(operation, request)
 
     def note_stamp(self, operation, request):

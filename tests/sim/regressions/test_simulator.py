@@ -9,6 +9,7 @@ import pytest
 from cluster.placement.document import DOCUMENT_FILE
 from tests.sim.changes import Change
 from tests.sim.checkers import Violation, check_nothing
+from tests.sim.clock import EPOCH_MS
 from tests.sim.costs.cluster import simulated
 from tests.sim.elements.checkers import check_kept
 from tests.sim.elements.endings import may_hit
@@ -107,6 +108,15 @@ def test_a_set_that_enters_the_log_in_its_first_turn_is_observed(search):
 
     search.reach(lambda seed: replace(options_of_seed("", seed), markers=True),
                  calls(Witness, "enter_log", is_unobserved), first=707304430)
+
+
+def test_a_set_that_enters_the_log_in_its_first_turn_expires_by_the_clock_of_its_node(search):
+    def corrects_the_deadline(node, operation):
+        return operation.life_ms and operation not in node.writing and (
+            node.clock.now_ms + operation.life_ms - EPOCH_MS != operation.deadline_ms)
+
+    search.reach(lambda seed: replace(options_of_seed("", seed), markers=True),
+                 calls(ObservedNode, "note_deadline", corrects_the_deadline), first=241415190)
 
 
 def test_a_node_that_is_replaced_before_it_has_kept_a_document_stays_outside():

@@ -123,8 +123,9 @@ class ObservedNode(ServingNode):
         return any(call.operation is operation for call in self.sockets)
 
     def note_deadline(self, operation):
-        """A time to live counts by the clock of the client's node, in the turn that makes the request."""
-        if operation.life_ms:
+        """A time to live counts by the clock of the client's node, in the turn that makes the first request.
+        A write keeps that deadline when it comes back from the log."""
+        if operation.life_ms and not operation.dots:
             operation.deadline_ms = self.clock.now_ms + operation.life_ms - EPOCH_MS
 
     def note_turn(self):
@@ -163,7 +164,7 @@ class ObservedNode(ServingNode):
         """Note the dot of a SET that is not in `writing`, such as that of another node's client."""
         for operation in self.world.operations:
             if operation.kind == "SET" and is_request_of(operation, request):
-                if not operation.dots and self.has_client_of(operation):
+                if self.has_client_of(operation):
                     self.note_deadline(operation)
                 self.note_stamp(operation, request)
 

@@ -110,13 +110,15 @@ def test_a_set_that_enters_the_log_in_its_first_turn_is_observed(search):
                  calls(Witness, "enter_log", is_unobserved), first=707304430)
 
 
-def test_a_set_that_enters_the_log_in_its_first_turn_expires_by_the_clock_of_its_node(search):
-    def corrects_the_deadline(node, operation):
-        return operation.life_ms and operation not in node.writing and (
+@pytest.mark.parametrize(("is_back_from_the_log", "first"), [(False, 241415190), (True, 241415368)])
+def test_a_set_that_enters_the_log_at_once_expires_by_its_first_turn(search, is_back_from_the_log, first):
+    def has_another_deadline(node, operation):
+        is_case = (operation in node.writing) == bool(operation.dots) == is_back_from_the_log
+        return operation.life_ms and is_case and (
             node.clock.now_ms + operation.life_ms - EPOCH_MS != operation.deadline_ms)
 
     search.reach(lambda seed: replace(options_of_seed("", seed), markers=True),
-                 calls(ObservedNode, "note_deadline", corrects_the_deadline), first=241415190)
+                 calls(ObservedNode, "note_deadline", has_another_deadline), first=first)
 
 
 def test_a_node_that_is_replaced_before_it_has_kept_a_document_stays_outside():

@@ -409,9 +409,14 @@ class CollectionCommands(Commands):
     def make_sort_ro(self):
         self.kind = self.pick([b"list", b"set", b"zset"])
         patterns = [b"*", b"#", b"hash*->1", b"x", b"hash*->", b"a*b*"]
-        return [self.key(), *self.some(
+        key, options = self.key(), self.some(
             [b"ALPHA"], [b"ALPHA"], [b"ALPHA"], [b"DESC"], [b"BY", self.pick(patterns)],
-            [b"GET", self.pick(patterns)], [b"GET", b"#"], self.limit())]
+            [b"GET", self.pick(patterns)], [b"GET", b"#"], self.limit())
+        names = [word.upper() for word in options]
+        if {b"ALPHA", b"BY", b"LIMIT"} <= set(names):
+            # Redis leaves open which of equal weights are within the limit, and so which keys GET would miss.
+            options = [b"#" if before == b"GET" else word for before, word in zip([None, *names], options)]
+        return [key, *options]
 
     def make_sort(self):
         words = self.make_sort_ro()

@@ -167,10 +167,12 @@ class Election:
 
     def is_active(self) -> bool:
         """Return whether this node leads with a majority, or has just begun to campaign or to lead. A new
-        leader's commands may still be reading, so it has no lease yet."""
+        leader's commands may still be reading, so it has no lease yet. One whose lease has run out is not
+        active, because its followers vote for the rival, which ends its term."""
         is_new = self.env.monotonic_ms < self.began_ms + self.length_ms(timers.PRECEDENCE)
         role = self.leader.role
-        is_trying = role is Role.LEADER or (role is Role.CANDIDATE and self.waiters)
+        is_trying = (role is Role.LEADER and not self.leader.complete) or (
+            role is Role.CANDIDATE and self.waiters)
         return bool(self.leader.holds_lease() or (is_new and is_trying))
 
     def note_claim(self, rival: int) -> None:

@@ -9,6 +9,7 @@ A candidate that is behind or slow (cluster/standing) may not know it yet, or ma
 absence. It is sent to a current replica. That lasts only a moment, since the other one may be unable to lead.
 """
 
+from contextlib import suppress
 from typing import Any
 
 from cluster.commits.election import LOOK_AGAIN_MS, Election
@@ -50,8 +51,9 @@ class Voter:
                 self.election.is_active()):
             self.send(Vote.LEASED, holder=self.roster.me + 1)
             self.election.note_claim(self.member)
-            if self.leader.role is Role.LEADER and not self.leader.complete:
-                self.election.establish()          # plain writes may wait for that at the candidate
+            if not self.leader.complete:           # plain writes may wait for an entry at the candidate
+                with suppress(StoreError):
+                    self.leader.propose_empty()
         elif (better := self.better_than_candidate(plan)) >= 0:
             self.send(Vote.LEASED, lease_left_ms=LOOK_AGAIN_MS, holder=better + 1)
         elif self.leader.role is Role.LEADER:
@@ -105,7 +107,8 @@ class Voter:
         self.election.head_start_ms = now_ms + self.election.length_ms(timers.HEAD_START)
         self.log.lease_ms = max(self.log.lease_ms, self.election.head_start_ms)
         self.election.logs.tell_deposed(self.log, self.member)
-        if is_preferred and self.leader.role is Role.CANDIDATE:
+        # Commands have waited here while this node resigned. A campaign for them would depose the winner.
+        if is_preferred if self.leader.role is Role.CANDIDATE else self.election.waiters:
             self.election.redirect(self.member)
         else:
             self.election.withdraw()

@@ -105,10 +105,13 @@ class SimulatedCluster(CallWorld):
         client.call("SELECT", database)
         return client
 
+    def partition_of(self, key, database=0):
+        slot = int.from_bytes(stored_key(self.databases[database], key.encode())[:2], "big")
+        return slot * self.partitions >> 14
+
     def replicas_of(self, key, database=0):
         """Return the nodes that hold a key, in their order of preference."""
-        slot = int.from_bytes(stored_key(self.databases[database], key.encode())[:2], "big")
-        return self.epochs.readable(slot * self.partitions >> 14)
+        return self.epochs.readable(self.partition_of(key, database))
 
     def load(self, clients, commands_of, duration_ms, pause_ms=0):
         """Let each client send `commands_of(client)` whenever it has its replies. Return the last ones."""

@@ -1,0 +1,85 @@
+"""A distant leader meets a rival, as after it has frozen. One election has to settle that: each further one
+takes round trips from the commands that wait."""
+
+import pytest
+
+from cluster.commits.votes import Role
+from tests.sim.costs.cluster import simulated
+from tests.sim.costs.test_timers import errors_in
+
+pytestmark = pytest.mark.slow
+
+ROUND_TRIP_MS = 300
+WHOLE = 1
+
+
+class Command:
+    """Waits for a leader, and keeps what it is told."""
+
+    leader_due_ms = 1 << 62
+
+    def __init__(self):
+        self.outcome = None
+
+    def start(self):
+        self.outcome = "started"
+
+    def redirect(self, member):
+        self.outcome = "redirected"
+
+    def refuse(self, error, is_disk_full):
+        self.outcome = error
+
+
+def election_at(cluster, number):
+    return cluster.machines[number].node.whole.logs.leaders[2 * cluster.partition_of("k", WHOLE)].election
+
+
+def campaign(cluster, number):
+    command = Command()
+    cluster.machines[number].node.deliver(election_at(cluster, number).wait, command)
+    return command
+
+
+def test_a_new_leader_whose_commands_still_read_keeps_its_term():
+    with simulated("abc", ROUND_TRIP_MS, lease_reads=False) as cluster:
+        leader, rival, _ = cluster.replicas_of("k", WHOLE)
+        client = cluster.connect(leader, WHOLE)
+        cluster.loop.call_later(0.7 * ROUND_TRIP_MS, campaign, cluster, rival)
+        with cluster.counting() as traffic:
+            assert client.call("INCR", "k") == 1
+        assert {source for source, _, kind in traffic.frames if kind == "v"} == {leader, rival}
+        assert election_at(cluster, leader).leader.role is Role.LEADER
+
+
+def test_a_new_leader_whose_lease_has_run_out_draws_no_commands_to_itself():
+    """The third replica would vote for the rival, but answers later than the leader."""
+    with simulated("abc", ROUND_TRIP_MS) as cluster:
+        leader, rival, third = cluster.replicas_of("k", WHOLE)
+        cluster.connect(leader, WHOLE).call("SET", "k", "v")
+        cluster.wait_ms(3 * ROUND_TRIP_MS)
+        election = election_at(cluster, leader)
+        assert election.is_new_at_distance() and not election.leader.holds_lease()
+        cluster.machines[third].pause(ROUND_TRIP_MS)
+        command = campaign(cluster, rival)
+        cluster.wait_until(lambda: command.outcome)
+        assert command.outcome == "started"
+
+
+def test_a_leader_that_has_given_way_sends_its_waiting_commands_to_the_winner():
+    with simulated("abc", ROUND_TRIP_MS) as cluster:
+        leader, rival, _ = cluster.replicas_of("k", WHOLE)
+        first, second = cluster.connect(leader, WHOLE), cluster.connect(leader, WHOLE)
+        first.call("SET", "k", "v")
+        cluster.wait_ms(12 * ROUND_TRIP_MS)
+        replies = []
+        with cluster.counting() as traffic:
+            campaign(cluster, rival)
+            cluster.wait_ms(ROUND_TRIP_MS / 3)
+            first.ask([("SET", "k", "in flight")], replies.append)
+            cluster.wait_ms(ROUND_TRIP_MS / 3)
+            second.ask([("SET", "other", "waiting")], replies.append)
+            cluster.wait_until(lambda: len(replies) == 2)
+        assert errors_in(replies) == []
+        assert {source for source, _, kind in traffic.frames if kind == "v"} == {rival}
+        assert election_at(cluster, rival).leader.role is Role.LEADER

@@ -413,7 +413,7 @@ class CollectionCommands(Commands):
             [b"ALPHA"], [b"ALPHA"], [b"ALPHA"], [b"DESC"], [b"BY", self.pick(patterns)],
             [b"GET", self.pick(patterns)], [b"GET", b"#"], self.limit())
         names = [word.upper() for word in options]
-        if {b"ALPHA", b"BY", b"LIMIT"} <= set(names):
+        if {b"ALPHA", b"BY", b"LIMIT"} <= set(names) and b"*" in options[names.index(b"BY") + 1]:
             # Redis leaves open which of equal weights are within the limit, and so which keys GET would miss.
             options = [b"#" if before == b"GET" else word for before, word in zip([None, *names], options)]
         return [key, *options]

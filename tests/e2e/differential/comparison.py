@@ -5,6 +5,7 @@ import contextlib
 import time
 from typing import NamedTuple
 
+from resp_kv.rdb.streams import STREAMS
 from tests.e2e.differential.episodes import (
     GO_COLD,
     ROWS,
@@ -24,6 +25,7 @@ from tests.e2e.differential.events import (
 )
 from tests.e2e.differential.exceptions import (
     FURTHER_MISS,
+    REFUSED_DUMP,
     Exchange,
     keys_with_further_miss,
     reason_for,
@@ -129,6 +131,8 @@ class Comparison:
             self.reference.look_up(born_expired, DATABASES)
         is_of_field = ending is not None and ending.command[0] == b"HEXISTS"
         events = self.events(bool(ending or born_expired), is_of_field)
+        for words, reply in answers[0]:
+            self.end_at_refused_dump(unwrapped(words), reply)
         expected = [self.seen(words, reply, self.reference, links[0]) for words, reply in answers[0]]
         for server, link, own in zip(self.servers[1:], links[1:], answers[1:]):
             for (words, reply), (_, right_reply), right in zip(own, answers[0], expected):
@@ -189,6 +193,7 @@ class Comparison:
         if type(word) is not Fetched:
             return word
         reply = self.reference.links[0].ask(*word.command)
+        self.end_at_refused_dump(word.command, reply)
         return (Link.parse(reply) if reply[:1] == b"$" else None) or b"0123456789abcdef"
 
     def seen(self, words, reply, server, link):
@@ -210,6 +215,15 @@ class Comparison:
             _, outcome = link.ask_all([[b"SELECT", SCRATCH_DATABASE],
                                        [b"RESTORE", b"copy", b"0", payload, b"REPLACE"]])
             return outcome, [essence(words, link.ask(*words), link) for words in readers_of(link, b"copy")]
+
+    def end_at_refused_dump(self, words, reply):
+        """Raise Diverged if this reply of Redis is the payload of a stream that Redis does not restore."""
+        if self.reference.is_ours or name_of(words) != "dump" or reply[:1] != b"$":
+            return
+        payload = Link.parse(reply)
+        if payload and payload[0] in STREAMS and self.restored(payload)[0] == b"-ERR Bad data format\r\n":
+            self.counts[REFUSED_DUMP] += 1
+            raise Diverged
 
     def is_known(self, words, expected, reply, server):
         reason = reason_for(Exchange(words, expected, reply, server))

@@ -93,6 +93,8 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
 
 FURTHER_MISS = ("In a spread database, an XREAD of several streams of one slot first asks their leader what "
                 "$ stands for. That is one more read of each stream, with its own keymiss.")
+REFUSED_DUMP = ("Redis refuses its own DUMP of a stream that XDEL and XTRIM have emptied. We restore that "
+                "payload, so the episode ends there.")
 
 # A container, such as `acl`, stands for all its subcommands that no episode has.
 NOT_GENERATED = {

@@ -23,8 +23,8 @@ from resp_kv.commands.table import row_of
 from tests.e2e.differential.comparison import Comparison
 from tests.e2e.differential.episodes import KINDS, ROWS, SETTINGS, Episode, Setting
 from tests.e2e.differential.events import CLASSES, Event, first_difference
-from tests.e2e.differential.exceptions import NOT_GENERATED
-from tests.e2e.differential.other_commands import AllCommands
+from tests.e2e.differential.exceptions import NOT_GENERATED, REFUSED_DUMP
+from tests.e2e.differential.other_commands import AllCommands, Fetched
 from tests.e2e.differential.rare_events import commands_of, rare_steps
 from tests.e2e.differential.servers import NO_REDIS, REDIS, running
 
@@ -100,6 +100,17 @@ def test_a_deadline_of_a_long_string_ends_a_watch(servers, setting):
     episode.steps = [[[b"APPEND", b"a", bytes(2 << 20)]],
                      commands_of("WATCH a; EXPIRE a 600; MULTI; STRLEN a; EXEC")]
     assert Comparison(servers).check(episode) is None
+
+
+@pytest.mark.parametrize("last", [[b"DUMP", b"s"], [b"RESTORE", b"copy", b"0", Fetched(b"DUMP", b"s")]],
+                         ids=["DUMP", "RESTORE"])
+@pytest.mark.parametrize(("least_id", "is_emptied"), [("24-2", True), ("19-0", False)])
+def test_only_a_dump_that_redis_refuses_ends_an_episode(servers, last, least_id, is_emptied):
+    episode, comparison = Episode(SEED, 1), Comparison(servers)
+    episode.steps = [commands_of(f"XADD s 20-2 f 1; XADD s 26-1 f 2; XDEL s 26-1; XTRIM s MINID {least_id}"),
+                     [last]]
+    assert comparison.check(episode) is None
+    assert comparison.counts[REFUSED_DUMP] == (is_emptied and REDIS.exists())
 
 
 def test_a_difference_is_found_and_shrunk(servers):

@@ -99,6 +99,10 @@ class Election:
         """Return the length of a timer at the distance of this log's voters."""
         return timer.at(self.roster.distance_at(self.plan, self.leader.level))
 
+    def is_distant(self) -> bool:
+        """Return whether this log's voters are so far apart that an election delays commands noticeably."""
+        return bool(self.roster.distance_at(self.plan, self.leader.level))
+
     # -- what is asked of it ------------------------------------------------------------------
 
     def wait(self, waiter: Waiter) -> None:
@@ -142,7 +146,7 @@ class Election:
         """Return whether it is too early for such a campaign, after that of a rival. Distant replicas would
         begin theirs before any could end, so they take turns."""
         if self.term or max(self.rivals.values(), default=0) <= self.log.accepted or (
-                self.leader.role is Role.LEADER or not self.roster.distance_at(self.plan, self.leader.level)):
+                self.leader.role is Role.LEADER or not self.is_distant()):
             return False
         before = self.plan.replicas[:self.plan.mine]
         turns = sum(self.roster.is_responsive(one) for one in self.voters_of(self.plan) if one in before)
@@ -167,12 +171,12 @@ class Election:
 
     def is_active(self) -> bool:
         """Return whether this node leads with a majority, or has just begun to campaign or to lead. A new
-        leader's commands may still be reading, so it has no lease yet. One whose lease has run out is not
-        active, because its followers vote for the rival, which ends its term."""
+        leader's commands may still be reading, so it has no lease yet. A distant one whose lease has run out
+        is not active: its followers vote for the rival, so commands would come to it in vain."""
         is_new = self.env.monotonic_ms < self.began_ms + self.length_ms(timers.PRECEDENCE)
         role = self.leader.role
-        is_trying = (role is Role.LEADER and not self.leader.complete) or (
-            role is Role.CANDIDATE and self.waiters)
+        has_had_lease = self.leader.complete and self.is_distant()
+        is_trying = (role is Role.LEADER and not has_had_lease) or (role is Role.CANDIDATE and self.waiters)
         return bool(self.leader.holds_lease() or (is_new and is_trying))
 
     def note_claim(self, rival: int) -> None:
@@ -185,7 +189,7 @@ class Election:
         """Return whether this node has just been elected by distant replicas. It does not hand over yet: the
         commands that have waited for it have no time for a second election."""
         return self.leader.role is Role.LEADER and self.env.monotonic_ms < self.began_ms + self.length_ms(
-            timers.INTERIM) and self.roster.distance_at(self.plan, self.leader.level) != 0
+            timers.INTERIM) and self.is_distant()
 
     def expects_rivals(self) -> bool:
         """Return whether this node is such a leader, and has to expect rivals: the term before has not
@@ -199,8 +203,12 @@ class Election:
             self.refuse_overdue()
         self.proceed()
         if self.expects_rivals():          # once per tick, since a near majority answers at once
-            with suppress(StoreError):
-                self.leader.propose_empty()
+            self.renew_lease()
+
+    def renew_lease(self) -> None:
+        """Have this leader complete an entry, and stay in office."""
+        with suppress(StoreError):
+            self.leader.propose_empty()
 
     def refuse_overdue(self) -> None:
         now_ms, waiters = self.env.monotonic_ms, self.waiters

@@ -9,7 +9,6 @@ A candidate that is behind or slow (cluster/standing) may not know it yet, or ma
 absence. It is sent to a current replica. That lasts only a moment, since the other one may be unable to lead.
 """
 
-from contextlib import suppress
 from typing import Any
 
 from cluster.commits.election import LOOK_AGAIN_MS, Election
@@ -51,9 +50,8 @@ class Voter:
                 self.election.is_active()):
             self.send(Vote.LEASED, holder=self.roster.me + 1)
             self.election.note_claim(self.member)
-            if not self.leader.complete:           # plain writes may wait for an entry at the candidate
-                with suppress(StoreError):
-                    self.leader.propose_empty()
+            if self.leader.role is Role.LEADER and not self.leader.complete:
+                self.complete_first_entry()
         elif (better := self.better_than_candidate(plan)) >= 0:
             self.send(Vote.LEASED, lease_left_ms=LOOK_AGAIN_MS, holder=better + 1)
         elif self.leader.role is Role.LEADER:
@@ -71,6 +69,14 @@ class Voter:
             self.send(Vote.TOO_LOW, known_term=self.log.promised)
         else:
             self.grant(is_preferred)
+
+    def complete_first_entry(self) -> None:
+        """Plain writes may wait for that at the candidate. A distant leader does not resign afterwards, since
+        its commands are still reading, and have no time for a second election."""
+        if self.election.is_distant():
+            self.election.renew_lease()
+        else:
+            self.election.establish()
 
     def lease_left_ms(self, now_ms: int) -> int:
         """A candidate takes more than the head start of near nodes for the lease of a working leader."""
@@ -107,11 +113,17 @@ class Voter:
         self.election.head_start_ms = now_ms + self.election.length_ms(timers.HEAD_START)
         self.log.lease_ms = max(self.log.lease_ms, self.election.head_start_ms)
         self.election.logs.tell_deposed(self.log, self.member)
-        # Commands have waited here while this node resigned. A campaign for them would depose the winner.
-        if is_preferred if self.leader.role is Role.CANDIDATE else self.election.waiters:
+        if self.leaves_commands_to_candidate(is_preferred):
             self.election.redirect(self.member)
         else:
             self.election.withdraw()
+
+    def leaves_commands_to_candidate(self, is_preferred: bool) -> bool:
+        """Commands wait without a campaign if this node has just resigned for the candidate. At a distance,
+        a campaign for them would reach the other voters before the winner's first entry, and depose it."""
+        if self.leader.role is Role.CANDIDATE:
+            return is_preferred
+        return bool(self.election.waiters) and self.election.is_distant()
 
     def tail_to_send(self) -> bytes | None:
         """Return the records for the vote, or None if this vote is on its way already: a candidate asks again

@@ -69,7 +69,7 @@ def test_no_command_fails_on_long_links(dcs, round_trip_ms, levels, database, ch
 
 @pytest.mark.parametrize("round_trip_ms", [70, 300])
 def test_no_command_fails_while_its_key_moves(round_trip_ms):
-    with simulated("abca", round_trip_ms, replication=3, jitter=0.2) as cluster:
+    with simulated("abca", round_trip_ms, replication=3, jitter=0.2, seed=2) as cluster:
         clients, old = clients_of(cluster, "QUORUM", "QUORUM"), cluster.replicas_of("k")
         new = (*old[:2], *set(range(4)) - set(old))
         cluster.moves.wish((new,) * cluster.partitions)

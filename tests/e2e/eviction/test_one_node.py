@@ -27,7 +27,7 @@ from tests.e2e.server import eventually
 from tests.e2e.two_servers import free_port
 
 ROOT = Path(__file__).parents[3]
-LONG = pytest.mark.long
+LONG = [pytest.mark.long, pytest.mark.timeout(3600)]      # ten times the bound takes many minutes
 
 
 @pytest.mark.parametrize(("make", "value_bytes", "times"), [

@@ -191,8 +191,11 @@ def is_level0_large(version, options):
 
 
 def has_large_blocks(tables):
-    return any(table.properties.raw_bytes > LARGE_BLOCK_BYTES * max(table.properties.blocks, 1)
-               for table in tables)
+    return any(mean_block_bytes(table) > LARGE_BLOCK_BYTES for table in tables)
+
+
+def mean_block_bytes(table):
+    return table.properties.raw_bytes / max(table.properties.blocks, 1)
 
 
 def is_single_level(version, options):
@@ -235,13 +238,21 @@ def choose_level0(version, options, busy):
             if not busy.rules_out(choice):
                 return choice
     if has_large_blocks(free):
-        free = sorted(free, key=lambda table: table.number)[:LARGE_TABLES_MAX]
+        free = oldest_within_memory(free, options)
     choice = downwards(version, 0, tuple(free), "tables", busy)
     if choice is None and not busy.under_way:      # there is no room for all of them
         choice = downwards(version, 0, (min(free, key=lambda table: table.number),), "tables", busy)
     if choice is None and len(version.levels[0]) >= options.slowdown_tables:
         choice = within_level0(free, options, busy)
     return choice
+
+
+def oldest_within_memory(tables, options):
+    """Return the oldest of these tables of level 0. If they are more than usual, a block of each together
+    takes no more memory than the memtables may."""
+    oldest = sorted(tables, key=lambda table: table.number)[:LARGE_TABLES_MAX]
+    fitting = sum(total <= options.memtable_bytes for total in accumulate(map(mean_block_bytes, oldest)))
+    return oldest[:max(fitting, options.level0_tables_trigger)]
 
 
 def stands_alone(table, version, options):

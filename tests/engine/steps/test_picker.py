@@ -241,6 +241,13 @@ def test_tables_with_large_blocks_do_not_wait_and_the_oldest_eight_go_first():
     assert sorted(choose(version_of(level0, below), patient).numbers) == [1, *range(11, 19)]
 
 
+@pytest.mark.parametrize(("memtable_mb", "taken"), [(4, 3), (20, 5), (512, 8)])
+def test_a_merge_of_large_blocks_holds_no_more_than_the_memtables(memtable_mb, taken):
+    level0 = [table(number, raw_bytes=8 << 20, blocks=2) for number in range(20, 10, -1)]
+    options = replace(OPTIONS, level0_tables_trigger=3, memtable_bytes=memtable_mb << 20)
+    assert sorted(choose(version_of(level0), options).numbers) == [*range(11, 11 + taken)]
+
+
 @pytest.mark.parametrize("total_mb", [300, 1000, 3000, 10_000, 100_000, 1_000_000])
 def test_the_levels_above_the_lowest_hold_a_small_share_and_settle(total_mb):
     options = Options(level_bytes_base=32 << 20, level1_bytes_max=128 << 20)

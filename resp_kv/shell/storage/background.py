@@ -197,7 +197,8 @@ class Background:
             return
         self.step_error = None
         self.node.latency.note(step.kind, int((self.loop.time() - began) * 1000))
-        self.compactors.submit(self.clean_up, step)
+        # No budget counts a flushed memtable, so freeing it must not wait behind compactions.
+        (self.urgent if step.kind == "flush" else self.compactors).submit(self.clean_up, step)
         self.driver.resume_room_waiters()
         self.step_soon()
         if self.quiet_timer is not None:

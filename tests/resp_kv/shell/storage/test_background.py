@@ -2,8 +2,10 @@
 
 import errno
 import os
+import threading
 from itertools import count
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -52,6 +54,18 @@ def test_what_writers_wait_for_does_not_step_back(background, kind, pressure, st
     background.engine.write_pressure = lambda: pressure
     threads = background.threads_for(SimpleNamespace(kind=kind))
     assert (threads.submit(os.nice, 0).result() > os.nice(0)) == steps_back
+
+
+def test_a_flushed_memtable_is_freed_while_compactions_take_their_threads(background):
+    freed, ended = threading.Event(), threading.Event()
+    background.loop, background.driver, background.node = Mock(time=float), Mock(), Mock()
+    background.engine.finish, background.steps_running = lambda step: None, 1
+    background.compactors.submit(ended.wait)
+    try:
+        background.step_done(Mock(kind="flush", cleanup=freed.set), Mock(exception=lambda: None), 0.0)
+        assert freed.wait(30)
+    finally:
+        ended.set()
 
 
 @pytest.mark.parametrize("all_wait, took_s, on_the_loop", [

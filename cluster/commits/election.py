@@ -82,7 +82,7 @@ class Election:
         self.rival_ms = 0                                      # when any of them has asked last
         self.target, self.target_until_ms = -1, 0
         self.hidden_until_ms = 0                               # only other replicas reach the leader
-        self.turned_away_ms = 0                                # since when a demoted candidate gets no vote
+        self.turned_away_ms: int | None = None                 # since when a demoted candidate gets no vote
         self.head_start_ms = 0                                 # when that of the last vote ends
         self.establish_until_ms = self.recovery_ms = 0
         self.follows_open_term = False                         # of this node's last victory

@@ -92,9 +92,10 @@ class Voter:
         current = [member for member in self.election.voters_of(plan)
                    if member in plan.replicas[:plan.readable] and not roster.is_demoted(plan, member)
                    and roster.is_responsive(member) and self.election.logs.full_disks.has_room(member)]
-        if now_ms >= self.election.turned_away_ms + self.election.length_ms(timers.TURN_AWAY_AGAIN):
-            self.election.turned_away_ms = now_ms
-        if not current or now_ms >= self.election.turned_away_ms + self.election.length_ms(timers.TURN_AWAY):
+        since_ms = self.election.turned_away_ms
+        if since_ms is None or now_ms >= since_ms + self.election.length_ms(timers.TURN_AWAY_AGAIN):
+            since_ms = self.election.turned_away_ms = now_ms
+        if not current or now_ms >= since_ms + self.election.length_ms(timers.TURN_AWAY):
             return -1
         return int(roster.me if roster.me in current else current[0])
 

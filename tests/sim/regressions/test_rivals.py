@@ -83,3 +83,17 @@ def test_a_leader_that_has_given_way_sends_its_waiting_commands_to_the_winner():
         assert errors_in(replies) == []
         assert {source for source, _, kind in traffic.frames if kind == "v"} == {rival}
         assert election_at(cluster, rival).leader.role is Role.LEADER
+
+
+@pytest.mark.parametrize("uptime_ms", [0, 10_000])
+def test_a_demoted_candidate_is_turned_away_however_long_the_voter_has_run(uptime_ms):
+    with simulated("abc", 2 * ROUND_TRIP_MS) as cluster:
+        cluster.wait_ms(uptime_ms)
+        _, voter, candidate = cluster.replicas_of("k", WHOLE)
+        for number in range(3):
+            election = election_at(cluster, number)
+            election.roster.demote(election.plan.partition, [candidate])
+        command = campaign(cluster, candidate)
+        cluster.wait_until(lambda: command.outcome)
+        assert command.outcome == "redirected"
+        assert not election_at(cluster, voter).log.promised

@@ -445,7 +445,7 @@ class Election:
         self.log.leader, self.target_until_ms, self.has_changed = -1, 0, True
         try:
             self.log.promise(term)
-            self.follows_open_term = self.log.is_undecided
+            self.follows_open_term = self.log.is_undecided or bool(tail)
             self.leader.begin(plan, term, tail)
         except StoreError as error:
             self.give_up_for_room(error)

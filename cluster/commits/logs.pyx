@@ -324,7 +324,7 @@ cdef class CommitLogs(FrameHandler):
                 leader.drain()
             elif leader is not None and leader.log.accepted == term and member_in(term) == member:
                 leader.log.trim(term, complete)
-                if has_resigned:
+                if has_resigned and term == leader.log.promised:       # a later vote keeps its head start
                     leader.log.leader = -1
             if leader is not None and has_resigned and member_in(term) == member:
                 leader.log.note_resigned(term, state == CLOSED)

@@ -85,7 +85,8 @@ class Voter:
         return min(left_ms, timers.HEAD_START.near_ms) if is_head_start else left_ms
 
     def better_than_candidate(self, plan: Any) -> int:
-        """Return a current replica that shall lead in place of a demoted candidate, or -1."""
+        """Return a current replica that shall lead in place of a demoted candidate, or -1. One that holds
+        this replica's lease comes first, since the campaign of any other could only end its term."""
         roster, now_ms = self.roster, self.coordinator.env.monotonic_ms
         if not roster.is_demoted(plan, self.member):
             return -1
@@ -97,6 +98,8 @@ class Voter:
             since_ms = self.election.turned_away_ms = now_ms
         if not current or now_ms >= since_ms + self.election.length_ms(timers.TURN_AWAY):
             return -1
+        if self.log.leader in current and self.coordinator.env.steady_ms() < self.log.lease_ms:
+            return int(self.log.leader)
         return int(roster.me if roster.me in current else current[0])
 
     def grant(self, is_preferred: bool) -> None:

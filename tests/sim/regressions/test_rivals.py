@@ -3,6 +3,7 @@ takes round trips from the commands that wait."""
 
 import pytest
 
+from cluster.commits.logs import CLOSED, NOTICE
 from cluster.commits.votes import Role
 from tests.sim.costs.cluster import simulated
 from tests.sim.costs.test_timers import errors_in
@@ -97,3 +98,49 @@ def test_a_demoted_candidate_is_turned_away_however_long_the_voter_has_run(uptim
         cluster.wait_until(lambda: command.outcome)
         assert command.outcome == "redirected"
         assert not election_at(cluster, voter).log.promised
+
+
+def test_the_late_notice_of_a_resignation_leaves_the_next_vote_its_head_start():
+    with simulated("abc", ROUND_TRIP_MS) as cluster:
+        leader, rival, voter = cluster.replicas_of("k", WHOLE)
+        cluster.connect(leader, WHOLE).call("SET", "k", "v")
+        cluster.wait_ms(12 * ROUND_TRIP_MS)
+        election = election_at(cluster, voter)
+        log, ended = election.log, election.log.promised
+        campaign(cluster, rival)
+        cluster.wait_until(lambda: log.promised > ended)
+        assert log.accepted == ended
+        notice = NOTICE.pack(log.group, ended, log.last, CLOSED)
+        election.logs.receive_notices(leader, notice)
+        assert log.leader == rival
+
+
+def test_a_demoted_candidate_is_sent_to_the_leader_and_not_to_a_near_follower():
+    """The follower would campaign, and the candidate's vote for it would end the leader's term."""
+    with simulated("abb", ROUND_TRIP_MS) as cluster:
+        leader, follower, candidate = 0, 1, 2
+        campaign(cluster, leader)
+        cluster.wait_ms(2 * ROUND_TRIP_MS)
+        for number in range(3):
+            election = election_at(cluster, number)
+            election.roster.demote(election.plan.partition, [candidate])
+        cluster.machines[leader].node.deliver(election_at(cluster, leader).renew_lease)
+        cluster.wait_until(lambda: election_at(cluster, follower).log.accepted)
+        command = campaign(cluster, candidate)
+        cluster.wait_until(lambda: command.outcome)
+        assert election_at(cluster, candidate).target == leader
+
+
+def test_a_leader_that_recovers_a_voters_tail_keeps_its_lease_although_its_own_log_was_closed():
+    """Its request for votes overtakes the notice that it has closed its last term."""
+    with simulated("abc", ROUND_TRIP_MS) as cluster:
+        leader = cluster.replicas_of("k", WHOLE)[0]
+        client, election = cluster.connect(leader, WHOLE), election_at(cluster, leader)
+        client.call("SET", "k", "v")
+        cluster.wait_ms(12 * ROUND_TRIP_MS)
+        client.call("SET", "k", "w")
+        cluster.machines[leader].node.deliver(election.leader.drain)
+        command = campaign(cluster, leader)
+        cluster.wait_until(lambda: command.outcome)
+        cluster.wait_ms(4 * ROUND_TRIP_MS)
+        assert election.leader.holds_lease()

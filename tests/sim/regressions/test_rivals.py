@@ -42,6 +42,12 @@ def campaign(cluster, number):
     return command
 
 
+def demote_everywhere(cluster, member):
+    for machine in cluster.machines:
+        election = election_at(cluster, machine.number)
+        election.roster.demote(election.plan.partition, [member])
+
+
 def test_a_new_leader_whose_commands_still_read_keeps_its_term():
     with simulated("abc", ROUND_TRIP_MS, lease_reads=False) as cluster:
         leader, rival, _ = cluster.replicas_of("k", WHOLE)
@@ -91,9 +97,7 @@ def test_a_demoted_candidate_is_turned_away_however_long_the_voter_has_run(uptim
     with simulated("abc", 2 * ROUND_TRIP_MS) as cluster:
         cluster.wait_ms(uptime_ms)
         _, voter, candidate = cluster.replicas_of("k", WHOLE)
-        for number in range(3):
-            election = election_at(cluster, number)
-            election.roster.demote(election.plan.partition, [candidate])
+        demote_everywhere(cluster, candidate)
         command = campaign(cluster, candidate)
         cluster.wait_until(lambda: command.outcome)
         assert command.outcome == "redirected"
@@ -121,9 +125,7 @@ def test_a_demoted_candidate_is_sent_to_the_leader_and_not_to_a_near_follower():
         leader, follower, candidate = 0, 1, 2
         campaign(cluster, leader)
         cluster.wait_ms(2 * ROUND_TRIP_MS)
-        for number in range(3):
-            election = election_at(cluster, number)
-            election.roster.demote(election.plan.partition, [candidate])
+        demote_everywhere(cluster, candidate)
         cluster.machines[leader].node.deliver(election_at(cluster, leader).renew_lease)
         cluster.wait_until(lambda: election_at(cluster, follower).log.accepted)
         command = campaign(cluster, candidate)

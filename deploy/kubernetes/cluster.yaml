@@ -5,7 +5,7 @@
 #       --from-literal=cluster-secret=$(openssl rand -hex 32)
 #
 # Then the image `resp-kv` (deploy/docker/Dockerfile) must be on the machines: push it to a registry that they
-# reach, and write its full name here and in autoscaler.yaml, as in `image: registry.example.org/resp-kv:0.6.0`.
+# reach, and write its full name here and in autoscaler.yaml, as in `image: registry.example.org/resp-kv:0.7.0`.
 #
 # Applications connect to resp-kv:6379. Sentinel clients, which leave a frozen node sooner, take kv-0.kv:26379,
 # kv-1.kv:26379 and kv-2.kv:26379, and the master name mymaster. Cluster clients start at resp-kv:6379 too, and

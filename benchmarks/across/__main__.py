@@ -1,4 +1,4 @@
-"""Transactions across slots on three default nodes, beside the same transactions in a whole database.
+"""Transactions across slots on three nodes, beside the same transactions in a whole database.
 
 CPU is that of all nodes for one transaction, as the median of turns in which the databases alternate. Values
 have 100 bytes. Rows are named like "SET, 3 keys, 1 client" and "mixed, 100 keys, 50 clients"; the further

@@ -44,6 +44,7 @@ from benchmarks.families.sizes import rows as sizes_rows
 from benchmarks.families.sizes.stores import INSTALLED_REDIS, Programs
 from benchmarks.server.compare import cpu_model, revision
 from benchmarks.server.load import key
+from benchmarks.server.servers import EVERYSEC
 
 DEEPER = 5                    # times as many operations when pipelined
 IDLE_AFTER_S = 5              # founding and filling end this long before the idle cluster is measured
@@ -240,7 +241,7 @@ def describe(options, ours, theirs):
         "machine": machine(),
         "resp-kv": f"{ours.servers[0].info('server').get('resp_kv_version', '?')}, "
                    f"{len(ours.servers)} nodes, replication-factor {len(ours.servers)} "
-                   f"{' '.join(options.directives) or 'else defaults (appendfsync everysec)'}",
+                   f"{' '.join([*EVERYSEC, *options.directives])}",
         "redis": f"{theirs.servers[0].info('server')['redis_version']}, a primary and "
                  f"{len(theirs.servers) - 1} replicas, appendonly yes, appendfsync everysec, "
                  "save \"\", no rewrite",

@@ -174,9 +174,9 @@ def both(port, directives):
 
 
 @contextlib.contextmanager
-def replicated(port, program="redis-server"):
+def replicated(port, program="redis-server", directives=()):
     """A running Replicated on port to port + 2."""
-    command = functools.partial(redis, *FOR_REPLICATION, program=program)
+    command = functools.partial(redis, *FOR_REPLICATION, *directives, program=program)
     with contextlib.ExitStack() as running:
         primary = running.enter_context(Server("primary", command(), port))
         replicas = [running.enter_context(Server(

@@ -30,6 +30,7 @@ from benchmarks.failure.failover import (
     round_of,
     summed,
 )
+from benchmarks.server.servers import EVERYSEC
 from tests.e2e.counters import Counters
 from tests.e2e.sentinel.rig import (
     DATABASE,
@@ -117,7 +118,7 @@ def count_lost(client: Any, master: Any) -> int:
 
 @contextlib.contextmanager
 def resp_kv(folder: Path) -> Iterator[Store]:
-    with SentinelCluster(folder) as cluster:
+    with SentinelCluster(folder, *EVERYSEC) as cluster:
         master = cluster.master()
         yield Store(cluster.sentinels[master:] + cluster.sentinels[:master], [cluster[master].process])
 

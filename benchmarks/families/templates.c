@@ -231,10 +231,15 @@ static const char *end_of_reply(const char *at, const char *end, const char **er
     return next;
 }
 
+/* Count an error reply. Keep the first, as the content of a JSON string. */
+static void note_error(const char *error) {
+    if (errors++) return;
+    for (size_t i = 0; error[i] != '\r' && error[i] != '\n' && i < sizeof first_error - 1; i++)
+        first_error[i] = error[i] < ' ' || error[i] == '"' || error[i] == '\\' ? ' ' : error[i];
+}
+
 static void take_reply(Connection *client, const char *reply, const char *error) {
-    if (error && !errors++)
-        for (size_t i = 0; error[i] != '\r' && error[i] != '\n' && i < sizeof first_error - 1; i++)
-            first_error[i] = error[i] < ' ' || error[i] == '"' || error[i] == '\\' ? ' ' : error[i];
+    if (error) note_error(error);
     misses += !memcmp(reply, "$-", 2) || !memcmp(reply, "*-", 2) || !memcmp(reply, "*0", 2);
     if (error && (workers || subscribers)) fail("an operation will not be received: %s", first_error);
     if (client->replies_due) {

@@ -1,4 +1,4 @@
-"""Three nodes with default settings, which talk to each other directly or through a delaying relay.
+"""Three nodes with `appendfsync everysec`, which talk to each other directly or through a delaying relay.
 
 They use ten ports in a row: three for clients, three for the bus, three at which the relay stands in
 front of the bus, and one at which it stands in front of a client port, to measure its round trip.

@@ -1,4 +1,4 @@
-"""Three default nodes of a built tree, and their CPU under a load at all of them."""
+"""Three nodes of a built tree, and their CPU under a load at all of them."""
 
 import statistics
 from collections.abc import Iterator, Sequence

@@ -7,6 +7,7 @@ from typing import Any
 
 from benchmarks.nodes.rows import Loads, Row
 from benchmarks.nodes.tap import HOST, Tap
+from benchmarks.server.servers import EVERYSEC
 from tests.e2e.cluster import Cluster
 from tests.e2e.two_servers import free_port
 
@@ -20,7 +21,8 @@ class TappedCluster(Cluster):  # type: ignore[misc]
 
     def make_node(self, place: Path, number: int, options: tuple[str, ...]) -> Any:
         port = free_port()
-        node = super().make_node(place, number, (*options, "--cluster-announce-bus-port", str(port)))
+        options += (*EVERYSEC, "--cluster-announce-bus-port", str(port))
+        node = super().make_node(place, number, options)
         node.inside = ("env", "-C", str(self.tree), f"PYTHONPATH={self.tree}")
         node.seed = f"{HOST}:{port}"
         self.tap.targets[port] = node.port + BUS_OFFSET

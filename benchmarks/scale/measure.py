@@ -2,7 +2,7 @@
 
     python -m benchmarks.scale [--gigabytes 10] [--only SCENE ...] [--nodes 1|3] [--spread] [--dir FOLDER]
 
-Three standalone nodes with default settings hold pairs of 500 bytes in database 0 (filling.py). The scenes
+Three standalone nodes with `everysec` hold pairs of 500 bytes in database 0 (filling.py). The scenes
 are in scenes.py. With --dir the nodes stay in that folder, and the next run uses them as they are.
 
 CPU and bytes are summed over the nodes and the tool, and the peak is that of the largest node. Bytes count

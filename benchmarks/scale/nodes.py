@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from benchmarks.scale.filling import fill
+from benchmarks.server.servers import EVERYSEC
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.backups.scratch import reserved_ports
 from resp_kv.cli.failure import Failure
@@ -88,7 +89,8 @@ class Nodes:
         with self.data(number).with_suffix(".log").open("ab") as log:
             self.processes[number] = subprocess.Popen(
                 [sys.executable, "-m", "resp_kv", "serve", "--bind", "127.0.0.1", "--dir", self.data(number),
-                 "--port", str(self.port + number), *in_cluster * (len(self) > 1)], stdout=log, stderr=log)
+                 "--port", str(self.port + number), *EVERYSEC, *in_cluster * (len(self) > 1)],
+                stdout=log, stderr=log)
 
     def stop(self, number: int, by: signal.Signals = signal.SIGTERM) -> None:
         process = self.processes.pop(number)

@@ -27,7 +27,7 @@ from functools import partial
 from pathlib import Path
 
 from benchmarks.server.load import PERCENTILES, SMALL_KEYS, fill, run
-from benchmarks.server.servers import Server, free_port, redis, resp_kv
+from benchmarks.server.servers import EVERYSEC, Server, free_port, redis, resp_kv
 from tests.e2e.certificates import make_certificates, tls_options
 
 DEEPER = 5                    # times as many requests when pipelined
@@ -212,7 +212,7 @@ def describe(options, ours, theirs):
                    f"Python {platform.python_version()}",
         "resp-kv": "NOT MEASURED: a second peer stands in for it" if options.control else
                    f"{ours.info('server').get('resp_kv_version', '?')} "
-                   f"{' '.join(options.directives) or 'defaults (appendfsync everysec)'}",
+                   f"{' '.join([*EVERYSEC, *options.directives])}",
         "redis": f"{version_of(theirs)} appendonly yes, appendfsync everysec, "
                  f"save \"\", auto-aof-rewrite-percentage {options.rewrite_percentage}",
         "commit": revision(),

@@ -25,7 +25,7 @@ from pathlib import Path
 from benchmarks.cluster.stores import NODES, founded
 from benchmarks.server import compare
 from benchmarks.server.load import fill
-from benchmarks.server.servers import Server, free_port
+from benchmarks.server.servers import EVERYSEC, Server, free_port
 
 REPOSITORY = Path(__file__).parents[2]
 BUILT = ".built"
@@ -90,10 +90,10 @@ def git(folder, *words):
 
 
 def served_from(path, *directives):
-    """A command that starts resp-kv from this tree, whatever is installed."""
+    """A command that starts resp-kv from this tree, whatever is installed, as `servers.resp_kv` does."""
     return lambda port, directory: [
         "env", "-C", str(path), f"PYTHONPATH={path}", sys.executable, "-m", "resp_kv", "serve",
-        "--port", str(port), "--dir", directory, *directives]
+        "--port", str(port), "--dir", directory, *EVERYSEC, *directives]
 
 
 class Three:

@@ -14,6 +14,7 @@ import time
 START_S_MAX = 120
 SETTLE_S_MAX = 60
 IDLE_SHARE = 0.04             # of one core: what a server does that has nothing to do
+EVERYSEC = ("--appendfsync", "everysec")       # a later directive overrides it
 
 
 class Server:
@@ -109,16 +110,16 @@ class Server:
 
 
 def resp_kv(*directives):
-    """A command that starts resp-kv with these directives."""
+    """A command that starts resp-kv with these directives, and otherwise as durable as `redis`."""
     return lambda port, directory: [sys.executable, "-m", "resp_kv", "serve", "--port", str(port),
-                                    "--dir", directory, *directives]
+                                    "--dir", directory, *EVERYSEC, *directives]
 
 
 def redis(*directives, program="redis-server"):
     """A command that starts redis-server with an append-only file, as durable as ours."""
     def command(port, directory):
         return [program, "--port", str(port), "--dir", directory, "--save", "",
-                "--appendonly", "yes", "--appendfsync", "everysec", *directives]
+                "--appendonly", "yes", *EVERYSEC, *directives]
     return command
 
 

@@ -34,7 +34,7 @@ static uint64_t scramble(uint64_t number) {        /* SplitMix64 */
 }
 
 /* Write hexadecimal digits that follow from the seed. `out` needs room for seven more. */
-static void write_digits(char *out, long size, uint64_t seed) {
+static inline void write_digits(char *out, long size, uint64_t seed) {
     for (long at = 0; at < size; at += 8) {
         /* Each of the eight bytes gets a random nibble, and then becomes its digit. */
         const uint64_t ones = 0x0101010101010101ULL;
@@ -45,14 +45,14 @@ static void write_digits(char *out, long size, uint64_t seed) {
     }
 }
 
-static void append_bulk(Buffer *out, const char *bytes, size_t size) {
+static inline void append_bulk(Buffer *out, const char *bytes, size_t size) {
     append_header(out, "$", size);
     append(out, bytes, size);
     append(out, "\r\n", 2);
 }
 
 /* Count an error reply or a wrong one. Keep the first line of the first, as the content of a JSON string. */
-static void note_problem(const char *command, long key, const char *problem) {
+static inline void note_problem(const char *command, long key, const char *problem) {
     errors += *problem == '-';
     wrong_count += *problem != '-';
     if (*first_problem) return;
@@ -112,13 +112,13 @@ static void handle_events(void) {
         fail("the server said nothing for %d s", SILENCE_MS_MAX / 1000);
 }
 
-static void write_latencies(const char *path) {
+static inline void write_latencies(const char *path) {
     FILE *file = fopen(path, "wb");
     if (!file || fwrite(latencies_ms, sizeof *latencies_ms, commands, file) != (size_t)commands || fclose(file))
         fail("%s: %s", path, strerror(errno));
 }
 
-static void print_result(void) {
+static inline void print_result(void) {
     double cpu_seconds = (double)clock() / CLOCKS_PER_SEC;
     printf("{\"commands\": %ld, \"seconds\": %.6f, \"cpu_seconds\": %.6f, \"late\": %ld, \"errors\": %ld, "
            "\"wrong\": %ld, \"first_problem\": \"%s\"}\n",

@@ -7,9 +7,9 @@
 
 The data are pairs of 500 bytes whose values compress by a little less than half (scale/filling.py). Clients
 send 1,000 INCR a second throughout, over 10,000 counters, and latency counts from when a command was due.
-The usual p99 is that of the four seconds before. All processes share this machine, and resp-kv has default
-settings. The lost disk is that of the leader of three standalone nodes. The join and the leave are those of a
-fourth node, in a spread database with 256 partitions, and each moves three quarters of the data.
+The usual p99 is that of the four seconds before. All processes share this machine, and resp-kv has
+`everysec`. The lost disk is that of the leader of three standalone nodes. The join and the leave are those of
+a fourth node, in a spread database with 256 partitions, and each moves three quarters of the data.
 
 The systems take turns within a round, and a row has the medians of the rounds, but the sum of the errors.
 Redis is left out where its two copies do not fit into memory.

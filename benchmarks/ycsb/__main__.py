@@ -1,4 +1,4 @@
-"""YCSB's loads on a default cluster, beside Kvrocks with two replicas and an earlier release.
+"""YCSB's loads on a cluster with `everysec`, beside Kvrocks with two replicas and an earlier release.
 
     make bench-ycsb
     make bench-ycsb ARGS="--variants all-nodes hashes"

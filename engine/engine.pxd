@@ -36,7 +36,8 @@ cdef class Engine:
     cdef readonly tuple losses         # of that view (files/losses.py)
     cdef public object reads_remains   # (key) -> whether the owner itself takes care of a lost range there
     cdef Loads loads                   # what lookups and pages have missed
-    cdef LogWriter log
+    cdef readonly LogWriter log
+    cdef public bint syncs_each_commit     # the owner does: then the log is prepared for cheap syncs
     cdef public bint writes_patches        # False keeps the log readable for releases before 0.4.0
     cdef PatchWriter patch
     cdef readonly Envelopes envelopes
@@ -53,7 +54,7 @@ cdef class Engine:
     cdef bint stalled                  # what write_room() said last
     cdef uint64_t stalls
     cdef object folder                 # None: closed
-    cdef object workplace
+    cdef readonly object workplace
     cdef readonly object schedule
     cdef int check_open(self) except -1
     cdef int check_stall(self, bint memory_is_full) except -1

@@ -1,6 +1,6 @@
 """The engine: commit log, memtable and tables behind one door.
 
-    put     pending log frame + memtable          commit   one write(2) of the frame
+    put     pending log frame + memtable          commit   one write of the frame
     lookup  active memtable, sealed memtable, tables from the newest to the oldest, range deletes
     seal    a new memtable and a new log segment; the old pair waits for a flush step
     steps   flush and compaction, run by whoever owns the threads
@@ -59,6 +59,8 @@ cdef uint64_t WRITE_ROOM_BYTES = ROOM_BYTES
 cdef uint64_t RETIRED_BYTES_MAX = 1 << 20
 # Recovery copies so many bytes for patches in the time in which it reads one byte of the log.
 cdef uint64_t REBUILT_PER_LOG_BYTE = 4
+# So full is a memtable or its log when the next segment is prepared.
+cdef double NEARLY_FULL = 0.875
 
 
 cdef class Engine:
@@ -96,7 +98,7 @@ cdef class Engine:
     def start(self, now_ms):
         self.folder = Folder(self.workplace.disk, self.path)
         try:
-            found = recover(self.workplace)
+            found = recover(self.workplace, self.folder.has_failed_sync())
         except BaseException:
             self.folder.close()
             self.folder = None
@@ -116,6 +118,24 @@ cdef class Engine:
         self.workplace.invariants = Invariants(found.version, found.flushed_sequence)
         self.schedule = Schedule(self.workplace, found.flushed_sequence)
         self.schedule.synced_position = self.synced_position
+        if found.is_in_doubt:
+            self.flush_replayed()
+
+    def flush_replayed(self):
+        """Put what was replayed into a table, since the disk may lack a part of its log. Without that, no
+        later write could be recovered. So if it fails, the engine serves only reads."""
+        try:
+            if self.log.file is None:
+                raise DiskFull("the disk is full")
+            self.seal_before(self.log)
+            self.run_steps(kind="flush")
+        except (OSError, DiskFull) as error:
+            self.refused = Poisoned(f"an fsync of the log has failed before this start, and its writes "
+                                    f"cannot be stored again ({error}); restart when the disk works")
+            self.reports.append(f"{self.path}: open for reads only: {self.refused}")
+            return
+        self.folder.clear_failed_sync()
+        self.reports.append(f"{self.path}: an fsync of the log had failed, so its writes were stored again")
 
     cdef int show(self, View view) except -1:
         """What lookups have lent may be elsewhere now: `layout` tells."""
@@ -220,12 +240,13 @@ cdef class Engine:
             raise
         self.frame_sequence = self.sequence + 1
         self.written_position = self.log.end_position()
-        if self.view.sealed is None and (
-            (self.view.active.bytes_used() + self.envelopes.held_bytes) * 2 >= self.memtable_bytes
-            or self.written_position - self.log_start + self.view.active.unlogged_bytes
-            + self.log.rebuilt_bytes // REBUILT_PER_LOG_BYTE >= self.log_bytes_max
-        ):
+        cdef double filled = filled_share(self)
+        if filled >= 1 and self.view.sealed is None:
             self.try_seal()
+        elif self.syncs_each_commit:
+            self.log.write_zeros(self.synced_position)
+            if filled >= NEARLY_FULL:
+                self.workplace.prepare_log()
         return 0
 
     @property
@@ -326,26 +347,31 @@ cdef class Engine:
     def seal(self):
         """Starts a new memtable and log segment, so that a step flushes the old ones. False when
         there is nothing to flush, or a sealed memtable waits already. Raises WriteRefused."""
-        cdef LogWriter log
         cdef View view = self.view
         self.check_open()
         self.commit()
-        if view.sealed is not None:
-            return False
+        if self.view.sealed is not None:
+            return view.sealed is None         # the commit may have sealed it
         if view.active.count == 0 and not self.unflushed_ranges():
             return False
         self.envelopes.move_into(view.active)
-        log = self.workplace.make_log(self.written_position)
-        log.begin()
+        log = self.workplace.begin_log(self.written_position)
         if self.log.file is not None:
+            self.log.hand_over(log)
             self.unsynced.append(self.log)
+        self.seal_before(log)
+        return True
+
+    def seal_before(self, LogWriter log):
+        """Have the memtable flushed, and go on with a segment that has no frames yet."""
+        cdef View view = self.view
+        assert view.sealed is None
         self.log, self.first_base = log, self.sequence + 1
         self.sealed_sequence = self.sequence
         self.schedule.seal(log, self.sequence, self.greatest_hlc)
         self.log_start = log.start_position
         self.written_position = log.end_position()
         self.show(View(self.workplace.make_memtable(), view.active, view.tables, view.range_deletes))
-        return True
 
     def try_seal(self):
         """Without space for a segment the memtable goes on growing; write_room() ends that."""
@@ -602,19 +628,22 @@ cdef class Engine:
         for log in fresh:
             log.fresh = False
         files = [log.file for log in logs]
-        if fresh:
-            return Sync(files, self.written_position, self.folder, self.workplace.manifest)
-        return Sync(files, self.written_position)
+        folder = None if all([log.was_prepared for log in fresh]) else self.folder
+        return Sync(files, self.written_position, folder, self.workplace.note_synced if fresh else None)
 
     def finish_sync(self, sync):
         """Takes the result of sync.run(). A failure poisons the engine."""
         if not sync.ran:
             raise ValueError("this sync was not run")
         if sync.error is not None:
-            self.refused = Poisoned(f"an fsync of the log failed ({sync.error}); "
-                                    "restart to find out what was stored")
+            self.note_failed_sync(sync.error)
             return
         self.note_synced(sync.position)
+
+    def note_failed_sync(self, error):
+        """Refuse all writes, and have the next start distrust the log."""
+        self.refused = Poisoned(f"an fsync of the log failed ({error}); restart to find out what was stored")
+        self.folder.mark_failed_sync()
 
     def note_synced(self, position):
         """The log up to there is on the disk, or is not needed any more."""
@@ -654,6 +683,7 @@ cdef class Engine:
             view, ingestion = self.schedule.ingest(self.view, tables, self.sequence, self.written_position)
         except OutOfOrder as error:
             raise halt(self, broken_invariant(f"ingestion: {error}")) from None
+        self.workplace.next_segment = None         # the next segment's number must follow these tables'
         self.show(view)
         self.records.clear()
         self.greatest_hlc = max(self.greatest_hlc, max(map(greatest_hlc, tables)))
@@ -762,6 +792,14 @@ cdef object halt(Engine engine, error):
             sync.run()
             engine.finish_sync(sync)
     return error
+
+
+cdef inline double filled_share(Engine engine) noexcept:
+    """Return how full the active memtable or its part of the log is. It is sealed at 1."""
+    cdef double memory = engine.view.active.bytes_used() + engine.envelopes.held_bytes
+    cdef double logged = (engine.written_position - engine.log_start + engine.view.active.unlogged_bytes
+                          + engine.log.rebuilt_bytes // REBUILT_PER_LOG_BYTE)
+    return max(2 * memory / engine.memtable_bytes, logged / engine.log_bytes_max)
 
 
 cdef inline bint admits(Engine engine, const Entry* e, uint64_t hash, Node* node) except -1:

@@ -22,6 +22,12 @@ it back.
 A segment that was emptied, cut or lost looks like one that a power failure has torn. What tells them apart
 is the manifest's `synced`: how far the log was on the disk for certain when it was written, which is at every
 start, at the first fsync of a segment, at a flush and at a clean end.
+
+What is replayed must be on the disk before the manifest or a new frame says so. A sync is not enough: after
+one has failed, its pages stay readable and count as written. So the log is *in doubt* if the last process
+has marked such a failure, or if the part that nothing vouches for reads differently past the page cache.
+The engine then flushes the memtable before it takes writes. Writing those pages again would not do, since
+ext4 may go on treating their blocks as unwritten.
 """
 
 from engine.entries.range_deletes import NONE, RangeDeleteRecord
@@ -37,7 +43,7 @@ from engine.steps.spill import Spill
 from engine.tables.table import Table
 
 
-def recover(workplace):
+def recover(workplace, has_failed_sync=False):
     """Everything that Engine.open needs, as a Replay, and the workplace's manifest. Nothing is removed
     before all was found whole."""
     disk, directory = workplace.disk, workplace.path
@@ -59,6 +65,7 @@ def recover(workplace):
         ranges = ranges.added(RangeDeleteRecord.from_edit(edit))
     state.ranges = dict.fromkeys(item.as_edit() for item in ranges)
     replay = Replay(workplace.make_memtable(), ranges, state)
+    replay.is_in_doubt = has_failed_sync
     spill = replay.spill = Spill(workplace)
     try:
         replay_log(disk, directory, needed_segments(directory, names, state, current), replay)
@@ -120,7 +127,8 @@ def counting_on(replay, state):
     new.apply(state.as_edit())
     new.log = replay.segments[0] if replay.segments else replay.log.number
     new.position = replay.log_start if replay.segments else replay.position
-    new.synced = replay.log.end()
+    if not replay.is_in_doubt:
+        new.synced = replay.log.end()
     return new
 
 
@@ -190,7 +198,7 @@ def replay_segment(disk, directory, numbers, replay):
             cut_tail(disk, directory, reader, file, numbers, replay)
             return False
         if replay.repairs:
-            file.sync()  # a killed process may have left it in the page cache only
+            make_durable(disk, reader, file, replay)
         if reader.empty or replay.sequence == before:
             replay.idle.append(number)
             replay.position = reader.start_position if first else replay.position
@@ -201,6 +209,20 @@ def replay_segment(disk, directory, numbers, replay):
         return True
     finally:
         file.close()
+
+
+def make_durable(disk, reader, file, replay):
+    """Cut off what follows the good frames, and sync them: a killed process may have left them in the page
+    cache only."""
+    if reader.size > reader.end:
+        file.truncate(reader.end)
+    try:
+        file.sync()
+    except OSError:
+        replay.is_in_doubt = True
+    vouched = max(replay.synced, reader.claim, reader.start_position) - reader.start_position
+    if vouched < reader.end and not replay.is_in_doubt:
+        replay.is_in_doubt = not disk.is_stored(reader.path, vouched)
 
 
 def missing_part(replay, position):
@@ -254,8 +276,7 @@ def cut_tail(disk, directory, reader, file, numbers, replay):
             raise DamagedFile(reader.path, reader.end, f"{reader.problem}, in a part that had been synced")
     lost = reader.size - reader.end
     if replay.repairs:
-        file.truncate(reader.end)
-        file.sync()
+        make_durable(disk, reader, file, replay)
     replay.reports.append(
         f"{reader.path}: cut off {lost} bytes behind byte {reader.end}: {reader.problem}"
     )

@@ -27,6 +27,7 @@ class Replay:
     end                       the same, with segments behind it that hold no record
     synced                    where it ends at least, as the manifest says
     repairs                   whether a torn tail is cut off, or only reported
+    is_in_doubt               whether the disk may lack some of what was replayed
     segments                  numbers of the segments that back the memtable
     idle                      numbers of segments that hold no record and can go
     last                      path of the last segment that counts, and how many of its bytes do
@@ -44,6 +45,7 @@ class Replay:
         self.position = self.end = state.position
         self.synced = state.synced
         self.repairs = repairs
+        self.is_in_doubt = False
         self.last = None, 0
         self.log_start = 0
         self.segments = []

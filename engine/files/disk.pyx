@@ -11,6 +11,9 @@ beside them are for the parts where nothing is hot.
     read_nowait    preadv2(RWF_NOWAIT): only what the page cache holds; -1 when that is not all, or
                    when the file system refuses the flag: then take the slow road, on a thread
     write          all of it at the end of the file, or OSError (some of it may be there: see cut)
+    write_at       the same with pwrite, for a file from `create` that is not appended to
+    write_back     have the kernel begin to write this part, once all before it is written. That promises
+                   nothing, but leaves little for a sync. An error counts like that of a sync
     reserve        allocate blocks without changing the file's length. A file system that cannot
                    (EOPNOTSUPP) is no error: a full disk then shows up one call later, in write
     sync_now       fdatasync. After an error nobody knows which pages reached the disk, and asking
@@ -32,7 +35,9 @@ import os
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from engine.files.disk_closer cimport close_soon
-from libc.errno cimport EINTR, ENOSYS, EOPNOTSUPP, errno
+from libc.errno cimport EINTR, EINVAL, ENOSYS, EOPNOTSUPP, EPERM, errno
+
+from engine.files.disk_cache import matches_disk
 
 cdef extern from "sys/types.h" nogil:
     ctypedef long off_t
@@ -40,6 +45,7 @@ cdef extern from "sys/types.h" nogil:
 cdef extern from "unistd.h" nogil:
     ssize_t c_pread "pread"(int fd, void* out, size_t count, off_t offset)
     ssize_t c_write "write"(int fd, const void* source, size_t count)
+    ssize_t c_pwrite "pwrite"(int fd, const void* source, size_t count, off_t offset)
     int c_fdatasync "fdatasync"(int fd)
     int c_ftruncate "ftruncate"(int fd, off_t length)
     int c_dup2 "dup2"(int fd, int target)
@@ -48,6 +54,14 @@ cdef extern from "fcntl.h" nogil:
     int c_fcntl "fcntl"(int fd, int command, ...)
     enum: F_SETFD
     enum: FD_CLOEXEC
+    int sync_file_range(int fd, off_t offset, off_t count, unsigned int flags)
+    enum: SYNC_FILE_RANGE_WAIT_BEFORE
+    enum: SYNC_FILE_RANGE_WRITE
+
+cdef extern from "sys/vfs.h" nogil:
+    struct statfs:
+        long f_type
+    int fstatfs(int fd, statfs* about)
 
 cdef extern from *:
     """
@@ -84,6 +98,8 @@ cdef extern from *:
 PRIVATE_FILE = 0o600
 PRIVATE_FOLDER = 0o700
 cdef int OTHERS = 0o077
+# Btrfs, ZFS, bcachefs, F2FS and NILFS, as statfs names them.
+COPY_ON_WRITE = (0x9123683E, 0x2FC12FC1, 0xCA451A4E, 0xF2F52010, 0x3434)
 
 cpdef enum:
     SPARES_MAX = 16            # held from the start, for when no other is left
@@ -164,20 +180,33 @@ cdef class File:
         cdef long got = resp_kv_read_nowait(self.fd, out, count, <long>offset)
         return got if got == <long>count else -1
 
-    cdef int64_t write_some(self, const char* source, size_t count) except -1 nogil:
-        """One write(2): the only place where bytes leave, so that a faulty disk overrides this."""
+    cdef int64_t write_some(self, const char* source, size_t count, int64_t offset) except -1 nogil:
+        """One system call: the only place where bytes leave, so that a faulty disk overrides this."""
         cdef ssize_t put
         while True:
-            put = c_write(self.fd, source, count)
+            if offset == AT_END:
+                put = c_write(self.fd, source, count)
+            else:
+                put = c_pwrite(self.fd, source, count, offset)
             if put >= 0:
                 return put
             if errno != EINTR:
                 self.fail(errno)
 
     cdef int write(self, const char* source, size_t count) except -1 nogil:
-        cdef size_t done = 0
-        while done < count:
-            done += self.write_some(source + done, count - done)
+        return self.write_at(source, count, AT_END)
+
+    cdef int write_at(self, const char* source, size_t count, int64_t offset) except -1 nogil:
+        cdef int64_t done = 0
+        while <size_t>done < count:
+            done += self.write_some(source + done, count - done, offset + (0 if offset == AT_END else done))
+        return 0
+
+    cdef int write_back(self, uint64_t offset, uint64_t count) except -1 nogil:
+        if (offset and sync_file_range(self.fd, 0, offset, SYNC_FILE_RANGE_WAIT_BEFORE) != 0) or (
+                sync_file_range(self.fd, offset, count, SYNC_FILE_RANGE_WRITE) != 0):
+            if errno not in (EINVAL, ENOSYS, EOPNOTSUPP, EPERM):       # a sandbox may lack the call
+                self.fail(errno)
         return 0
 
     cdef int reserve(self, uint64_t offset, uint64_t count) except -1 nogil:
@@ -234,6 +263,12 @@ cdef class File:
     def size(self):
         return os.fstat(self.fd).st_size
 
+    @property
+    def overwrites_in_place(self):
+        """Whether its file system changes written bytes without allocating new blocks."""
+        cdef statfs about
+        return fstatfs(self.fd, &about) == 0 and about.f_type & 0xFFFFFFFFUL not in COPY_ON_WRITE
+
     def close(self):
         cdef int fd = self.fd
         self.fd = -1
@@ -255,8 +290,9 @@ cdef class Disk:
         return self.make_file(path, open_descriptor(path, os.O_RDONLY))
 
     def create(self, str path):
-        """A new, empty file, for reading and appending; FileExistsError if it is there already."""
-        flags = os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_APPEND
+        """A new, empty file, for reading and writing; FileExistsError if it is there already. After a cut,
+        only `write_at` may write to it."""
+        flags = os.O_RDWR | os.O_CREAT | os.O_EXCL
         return self.make_file(path, open_descriptor(path, flags))
 
     def open_to_append(self, str path):
@@ -323,8 +359,13 @@ cdef class Disk:
         finally:
             file.close()
 
+    def is_stored(self, str path, offset):
+        """Return whether the disk holds what a reader sees of a synced file from this offset on. After a
+        failed sync it may not, although later syncs succeed."""
+        return matches_disk(path, offset)
+
     def overwrite(self, str path, offset, bytes text):
-        """Change a few bytes of a file that is otherwise only appended to. Its next sync covers them."""
+        """Change a few bytes of a file. Its next sync covers them."""
         cdef File file = self.make_file(path, open_descriptor(path, os.O_WRONLY))
         try:
             os.pwrite(file.fd, text, offset)

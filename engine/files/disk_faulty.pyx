@@ -5,46 +5,61 @@
     disk.crash_copy(source, target, random)             what a power failure would have left
     disk.journal = []                                   from here on, every change is noted there
 
-Operations that `fault` is asked about: open, write, sync, reserve, read, cut, create, rename,
-unlink, sync_directory, link. For a write or a read it may return a smaller count: a short one.
+Operations that `fault` is asked about: open, write, write_back, sync, reserve, read, cut, create,
+rename, unlink, sync_directory, link. For a write or a read it may return a smaller count: a short one.
 
 The journal holds tuples (operation, path, detail) of what was done, in order; the detail is the bytes
-of a write, the length of a cut, the source of a rename or a link. With `instant` a sync costs no
-time: the journal has it, the real disk never hears of it. tests/engine/power_loss.py builds from a
-journal what a power failure at any place of it may leave.
+of a write, (offset, bytes) of a write_at, the length of a cut, the source of a rename or a link. With
+`instant` a sync costs no time: the journal has it, the real disk never hears of it.
+tests/engine/power_loss.py builds from a journal what a power failure at any place of it may leave.
 
 What a power failure leaves: of every file at least what was synced, and any part of what was
-appended since; a file whose folder was not synced since its creation may be gone.
+appended since; a file whose folder was not synced since its creation may be gone. Where
+`write_at` was used, each sector is as it was at some moment since the last sync, whatever its neighbours are.
+
+What `write_at` wrote before a sync that failed stays readable, but no later sync stores it.
 """
 
 import os
-import shutil
 
-from engine.files.disk cimport Disk, File
+from engine.files.disk cimport AT_END, Disk, File
 from libc.stdint cimport int64_t, uint64_t
 
 cdef extern from "Python.h" nogil:
     int PyGILState_Check()
 
+SECTOR_BYTES = 512
+
 
 cdef class FaultyFile(File):
     cdef FaultyDisk disk
 
-    cdef int64_t write_some(self, const char* source, size_t count) except -1 nogil:
+    cdef int64_t write_some(self, const char* source, size_t count, int64_t offset) except -1 nogil:
         cdef bint held = PyGILState_Check()
         with gil:
             self.disk.count_held(held, "write", self.path)
             allowed = self.disk.ask("write", self.path, count)
             if allowed is not None:
                 count = min(count, <size_t>allowed)
-        cdef int64_t done = File.write_some(self, source, count)
+            if offset != AT_END:
+                before = os.pread(self.fd, count, offset).ljust(count, b"\0")
+                self.disk.undo.setdefault(self.path, []).append((offset, before))
+        cdef int64_t done = File.write_some(self, source, count, offset)
         with gil:
-            self.disk.note("write", self.path, source[:done])
+            if offset == AT_END:
+                self.disk.note("write", self.path, source[:done])
+            else:
+                self.disk.note("write_at", self.path, (offset, source[:done]))
         return done
+
+    cdef int write_back(self, uint64_t offset, uint64_t count) except -1 nogil:
+        with gil:
+            self.disk.ask("write_back", self.path, count)
+        return 0
 
     cdef int sync_now(self) except -1 nogil:
         with gil:
-            self.disk.ask("sync", self.path, 0)
+            self.disk.begin_sync(self.path)
             size = self.size
         if not self.disk.instant:
             File.sync_now(self)
@@ -90,6 +105,8 @@ cdef class FaultyDisk(Disk):
     cdef public bint never_cached, instant
     cdef public list journal           # None: nothing is noted
     cdef readonly dict synced          # path -> bytes that are surely there
+    cdef readonly dict undo            # path -> [(offset, the bytes before), ...] of write_at since its sync
+    cdef readonly dict dropped         # the same of those whose sync has failed
     cdef readonly set unsynced_names   # paths created since their folder was synced
     cdef readonly dict counts          # operation -> how often
     cdef readonly dict held            # (operation, ending of the name) -> how often with the GIL held
@@ -97,6 +114,8 @@ cdef class FaultyDisk(Disk):
     def __init__(self, fault=None):
         self.fault = fault
         self.synced = {}
+        self.undo = {}
+        self.dropped = {}
         self.unsynced_names = set()
         self.counts = {}
         self.held = {}
@@ -110,6 +129,18 @@ cdef class FaultyDisk(Disk):
     def ask(self, operation, path, count):
         self.counts[operation] = self.counts.get(operation, 0) + 1
         return self.fault(operation, path, count) if self.fault is not None else None
+
+    def begin_sync(self, path):
+        try:
+            self.ask("sync", path, 0)
+        except OSError:
+            self.dropped.setdefault(path, []).extend(self.undo.get(path, ()))
+            raise
+        finally:
+            self.undo.pop(path, None)
+
+    def is_stored(self, path, offset):
+        return all([at + len(before) <= offset for at, before in self.dropped.get(path, ())])
 
     def note(self, operation, path, detail):
         if self.journal is not None:
@@ -155,6 +186,8 @@ cdef class FaultyDisk(Disk):
         Disk.unlink(self, path)
         self.note("unlink", path, None)
         self.synced.pop(path, None)
+        self.undo.pop(path, None)
+        self.dropped.pop(path, None)
         self.unsynced_names.discard(path)
 
     def link(self, source, target):
@@ -177,8 +210,26 @@ cdef class FaultyDisk(Disk):
             path = f"{source}/{name}"
             if path in self.unsynced_names and random.random() < 0.5:
                 continue
-            shutil.copyfile(path, f"{target}/{name}")
-            size = os.path.getsize(path)
+            with open(path, "rb") as file:
+                content = file.read()
+            if self.undo.get(path) and random.random() < 0.5:
+                content = torn(content, self.undo[path], random)
+            size = len(content)
             synced = min(self.synced.get(path, size), size)
-            with open(f"{target}/{name}", "r+b") as copy:
-                copy.truncate(random.randint(synced, size))
+            with open(f"{target}/{name}", "wb") as copy:
+                copy.write(undone(content, self.dropped.get(path, ()))[:random.randint(synced, size)])
+
+
+def undone(content, writes):
+    """Return the content without these writes, at its present length."""
+    earlier = bytearray(content)
+    for offset, before in reversed(writes):
+        earlier[offset:offset + len(before)] = before
+    return earlier[:len(content)]
+
+
+def torn(content, writes, random):
+    """Return the content with each sector from one of a few moments among these writes."""
+    moments = [content, *[undone(content, writes[random.randrange(len(writes)):]) for _ in range(2)]]
+    return b"".join([random.choice(moments)[at:at + SECTOR_BYTES]
+                     for at in range(0, len(content), SECTOR_BYTES)])

@@ -175,10 +175,17 @@ cdef class GaugedFile(File):
         finally:
             self.gauge.end(call)
 
-    cdef int write(self, const char* source, size_t count) except -1 nogil:
+    cdef int write_at(self, const char* source, size_t count, int64_t offset) except -1 nogil:
         cdef Call* call = self.gauge.begin(WRITE, self.grace_ms)
         try:
-            return File.write(self, source, count)
+            return File.write_at(self, source, count, offset)
+        finally:
+            self.gauge.end(call)
+
+    cdef int write_back(self, uint64_t offset, uint64_t count) except -1 nogil:
+        cdef Call* call = self.gauge.begin(SYNC, self.grace_ms)
+        try:
+            return File.write_back(self, offset, count)
         finally:
             self.gauge.end(call)
 

@@ -16,15 +16,13 @@ import os
 import threading
 from contextlib import suppress
 
-from engine.files.disk cimport Disk, File
+from engine.files.disk cimport AT_END, Disk, File
 from engine.files.disk_gauge cimport WRITE, DiskGauge, GaugedFile
 from libc.errno cimport EDQUOT, EFBIG, EINTR, ENOSPC, errno
 from libc.stdint cimport int64_t, uint64_t
+from posix.unistd cimport pwrite, write
 
 from engine.files.disk_spares import Spares, protect
-
-cdef extern from "unistd.h" nogil:
-    ssize_t c_write "write"(int fd, const void* source, size_t count)
 
 FILE = "kv-reserve"
 STEP_BYTES = 256 << 10         # given up at a time
@@ -157,11 +155,12 @@ cdef class DrawingFile(GaugedFile):
 
     cdef ReserveDisk disk
 
-    cdef int64_t write_some(self, const char* source, size_t count) except -1 nogil:
+    cdef int64_t write_some(self, const char* source, size_t count, int64_t offset) except -1 nogil:
         cdef ssize_t put
         cdef int code
         while True:
-            put = c_write(self.fd, source, count)
+            put = write(self.fd, source, count) if offset == AT_END else pwrite(
+                self.fd, source, count, offset)
             if put >= 0:
                 return put
             code = errno

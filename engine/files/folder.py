@@ -3,7 +3,12 @@
 It stays open as long as the engine: the fsync that makes a new log segment durable then needs no
 descriptor, which a process that is full of connections may not get. A folder that cannot be opened
 would look like a failed fsync, and after one of these writes are refused until a restart.
+
+A failed fsync of the log is marked for the next start by a LOCK of one zero byte. That needs neither space
+nor a descriptor. Nor need it be durable, because the pages that it warns of do not outlive the mount.
 """
+
+from contextlib import suppress
 
 from engine.errors import DirectoryInUse
 from engine.files.file_names import LOCK
@@ -25,6 +30,19 @@ class Folder:
 
     def sync(self):
         self.disk.sync_directory(self.path, self.file)
+
+    def has_failed_sync(self) -> bool:
+        return bool(self.lock.size == 1 and self.lock.read(1, 0) == b"\0")
+
+    def mark_failed_sync(self) -> None:
+        with suppress(OSError):
+            if not self.lock.size:
+                self.lock.truncate(1)
+
+    def clear_failed_sync(self) -> None:
+        with suppress(OSError):
+            if self.has_failed_sync():
+                self.lock.truncate(0)
 
     def close(self):
         self.file.close()

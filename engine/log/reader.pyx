@@ -200,9 +200,8 @@ cdef class LogReader:
         reached the disk looks like."""
         place = self.end
         while place < before:
-            stop = min((place // SECTOR + 1) * SECTOR, before)
-            piece = self.file.read(stop - place, place)
-            if stop % SECTOR == 0 and not any(piece):
+            stop = (place // SECTOR + 1) * SECTOR
+            if not any(self.file.read(stop - place, place)):
                 return True
             place = stop
         return False

@@ -7,21 +7,22 @@
 A failed fsync is never repeated: the kernel marks the pages clean and would answer "fine".
 
 The first sync of a new segment also tells the manifest how far the log is on the disk: so a segment that
-is empty, missing or short at the next start is noticed (engine/recovery.py).
+is empty, missing or short at the next start is noticed (engine/recovery.py). No write depends on that
+note, so an owner with threads does not wait for it (`Workplace.run_soon`).
 """
 
 
 class Sync:
-    """Covers the log up to `position`. run() never raises: finish_sync looks at `error`. `folder` and
-    `manifest` are given when one of the files is new."""
+    """Covers the log up to `position`. run() never raises: finish_sync looks at `error`. `folder` is
+    given when a name is not durable yet, and `note(position)` when one of the files is new."""
 
-    __slots__ = ("error", "files", "folder", "manifest", "position", "ran")
+    __slots__ = ("error", "files", "folder", "note", "position", "ran")
 
-    def __init__(self, files, position, folder=None, manifest=None):
+    def __init__(self, files, position, folder=None, note=None):
         self.files = files
         self.position = position
         self.folder = folder
-        self.manifest = manifest
+        self.note = note
         self.error = None
         self.ran = False
 
@@ -33,6 +34,6 @@ class Sync:
                 self.folder.sync()
         except OSError as error:
             self.error = error
-        if self.manifest is not None and self.error is None:
-            self.manifest.note_synced(self.position)
+        if self.note is not None and self.error is None:
+            self.note(self.position)
         self.ran = True

@@ -3,15 +3,22 @@
     begin()     makes the file; where the disk was too full for that, the first ensure() tries again
     ensure(n)   disk space for n more bytes is set aside, or DiskFull: nothing has happened yet
     add(e)      one more record in the pending frame, in memory
-    commit()    one write(2) for the frame; no fsync
+    commit()    one pwrite(2) for the frame; no fsync
+    write_zeros after a commit, for an owner who syncs each of them
 
 A full disk must not tear a frame, so space is allocated ahead in steps of `reserve_bytes`. Where the
 file system cannot do that, a write may still fail half-way: the file is then cut back to its last whole
 frame and the frame stays pending, so that memtable and log agree again as soon as a later commit
 succeeds.
+
+A sync of a file that has grown must also store its length, which is a second write and usually a commit of
+the file system's journal. So while syncs are small, a frame that passes the end of the file is followed by
+ZERO_BYTES of zeros. One sync pays for those, and the next frames only overwrite them. The zeros lie within
+the allocated space, and are cut off when the segment ends. See docs/decisions/0096-zeros-ahead-of-the-log.md.
 """
 
 import errno
+from contextlib import suppress
 
 from engine.coding.buffer cimport discard, reserve
 from engine.coding.crc32c cimport crc32c
@@ -20,6 +27,7 @@ from engine.log.format cimport (
     SEGMENT_HEADER_BYTES, store32, store64, write_record,
 )
 from libc.stdint cimport int32_t, uint8_t, uint32_t, uint64_t
+from libc.string cimport memset
 
 from engine.errors import DiskFull, LogNotWritten, WriteRefused
 from engine.files.file_names import segment_name
@@ -28,6 +36,14 @@ MAGIC = b"RESPKVLG"
 NO_SPACE = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 ROOM_BYTES = 64 << 10              # that Engine.write_room() sets aside, for a few small records
 cdef uint64_t ROOM = ROOM_BYTES
+
+cpdef enum:
+    ZERO_BYTES = 256 << 10         # written at a time
+    SMALL_SYNC_BYTES = 32 << 10    # for a larger sync, writing its bytes twice costs more than it saves
+    SMALL_SYNCS_MIN = 16           # before the first zeros
+    SMALL_SYNCS_MAX = 2 * SMALL_SYNCS_MIN
+    PAGE_BYTES = 4096
+cdef char[ZERO_BYTES] ZEROS
 
 
 cdef inline uint64_t with_room(uint64_t count) noexcept:
@@ -43,8 +59,8 @@ def segment_header(number, start_position):
 
 
 cdef class LogWriter:
-    """Segment `number`. Its name is durable once the folder was synced (Sync does it): until then it
-    is `fresh`."""
+    """Segment `number`. It is `fresh` until its first Sync, which makes its name durable and tells the
+    manifest."""
 
     def __init__(self, disk, str directory, uint64_t number, uint64_t start_position,
                  uint64_t reserve_bytes):
@@ -55,15 +71,18 @@ cdef class LogWriter:
         self.reserve_bytes = reserve_bytes
         reserve(&self.pending, FRAME_HEADER_BYTES)
 
-    def begin(self):
-        """Raises DiskFull or another WriteRefused, and then there is no file."""
-        cdef File file = None
+    def begin(self, File prepared=None):
+        """`prepared` is the empty file, if its name is durable already. Raises DiskFull or another
+        WriteRefused, and then there is no file."""
+        cdef File file = prepared
         cdef uint64_t step = 0
+        cdef bytes header = segment_header(self.number, self.start_position)
         try:
-            file = self.disk.create(self.path)
+            if file is None:
+                file = self.disk.create(self.path)
             step = self.disk.log_step(SEGMENT_HEADER_BYTES, max(SEGMENT_HEADER_BYTES, self.reserve_bytes))
             file.reserve(0, step)
-            file.append(segment_header(self.number, self.start_position))
+            file.write_at(header, SEGMENT_HEADER_BYTES, 0)
         except OSError as error:
             if file is not None:
                 file.close()
@@ -71,8 +90,17 @@ cdef class LogWriter:
             raise refusal(error) from None
         self.file = file
         self.fresh = True
+        self.was_prepared = prepared is not None
+        self.overwrites_in_place = file.overwrites_in_place
         self.reserved = step
         self.written = SEGMENT_HEADER_BYTES
+
+    def hand_over(self, LogWriter following):
+        """End this segment without its zeros, and let the next one go on with what is known of the syncs."""
+        following.seen_synced, following.small_syncs = self.seen_synced, self.small_syncs
+        if self.zeroed > self.written:
+            with suppress(OSError):        # readers accept the zeros
+                self.cut_back()
 
     def give_up(self):
         """Removes the file that nothing was written to, as if begin() had failed."""
@@ -146,19 +174,39 @@ cdef class LogWriter:
         if self.pending.used == 0:
             reserve(&self.pending, FRAME_HEADER_BYTES)
             self.pending.used = FRAME_HEADER_BYTES
+        cdef size_t padding = padding_bytes(self)
+        reserve(&self.pending, padding)
         frame = self.pending.at
+        memset(frame + self.pending.used, 0, padding)
         store32(frame + 4, <uint32_t>(self.pending.used - FRAME_HEADER_BYTES))
         store64(frame + 8, sequence)
         store64(frame + 16, synced)
         store32(frame, crc32c(frame + 4, self.pending.used - 4))
         try:
-            self.file.write(frame, self.pending.used)
+            self.file.write_at(frame, self.pending.used + padding, self.written)
         except OSError as error:
             self.take_back(error)
         self.written += self.pending.used
         self.pending.used = self.pending_records = 0
         if self.pending.room > 1 << 20:
             discard(&self.pending)
+        return 0
+
+    cdef int write_zeros(self, uint64_t synced) except -1:
+        """Extend the file with zeros if the frames have used them up, and the recent syncs were small."""
+        if synced > self.seen_synced + SMALL_SYNC_BYTES:
+            self.small_syncs //= 2
+        elif synced > self.seen_synced:
+            self.small_syncs = min(self.small_syncs + 1, <int>SMALL_SYNCS_MAX)
+        self.seen_synced = synced
+        if self.written < self.zeroed or self.small_syncs < SMALL_SYNCS_MIN or not self.overwrites_in_place:
+            return 0
+        self.zeroed = min(self.written + ZERO_BYTES, self.reserved) // PAGE_BYTES * PAGE_BYTES
+        if self.zeroed > self.written:
+            try:
+                self.file.write_at(ZEROS, self.zeroed - self.written, self.written)
+            except OSError:                # the frames do not need them
+                self.small_syncs = 0
         return 0
 
     def take_back(self, error):
@@ -174,7 +222,7 @@ cdef class LogWriter:
     def cut_back(self):
         """Remove what follows the last whole frame. Raises OSError."""
         self.file.cut(self.written)
-        self.reserved = self.written
+        self.reserved = self.zeroed = self.written
 
     cdef bint dirty(self) noexcept:
         return self.pending.used != 0
@@ -189,12 +237,19 @@ cdef class LogWriter:
         """An empty frame that says how far the log was synced, and no reserved space behind it."""
         if self.file is not None:
             self.commit(sequence, synced)
-            self.file.cut(self.written)
-            self.reserved = self.written
+            self.cut_back()
 
     def close(self):
         if self.file is not None:
             self.file.close()
+
+
+cdef inline size_t padding_bytes(LogWriter log) noexcept:
+    """Return how many zeros complete the page in which the pending frame ends, if it is the first frame
+    there. The kernel may have evicted that page, and would read it before a partial write."""
+    cdef uint64_t end = log.written + log.pending.used
+    cdef uint64_t page = end - end % PAGE_BYTES
+    return page + PAGE_BYTES - end if log.written <= page < end < log.zeroed else 0
 
 
 def refusal(error):

@@ -355,20 +355,20 @@ class Salvager:
                 self.log_end += len(content)
                 return None
             number, start = struct.unpack_from("<QQ", header, 16)
-            self.log_end = max(self.log_end, start + len(content))
             if path != f"{self.source}/{segment_name(number)}":
                 self.result.notes.append(f"{path} is segment {number} under another name")
                 expected = None
         else:
-            self.log_end += len(content)
+            start = self.log_end
             self.result.lose(path, 0, SEGMENT_HEADER_BYTES, "the header is damaged", records=0)
         at = min(SEGMENT_HEADER_BYTES, len(content))
         decoder, lost_keys = Decoder(lambda count, offset: content[offset:offset + count]), set()
-        while at < len(content):
+        zeros_at = len(content.rstrip(b"\0"))      # no frame begins in the zeros at the end
+        while at < zeros_at:
             frame = frame_at(content, at, expected)
             if frame is None:
-                at = self.skip_to_frame(path, content, at, expected)
-                expected = None if at < len(content) else expected
+                at = self.skip_to_frame(path, content, at, zeros_at, expected)
+                expected = None if at < zeros_at else expected
                 continue
             sequence, records, length = frame
             if expected is not None and sequence > expected:
@@ -383,6 +383,7 @@ class Salvager:
                     self.receiver.put(*entry)
             expected = sequence + len(records)
             at += length
+        self.log_end = max(self.log_end, start + at)
         return expected
 
     def lose_key(self, path, at, lost_keys, key, why):
@@ -390,18 +391,16 @@ class Salvager:
             lost_keys.add(key)
             self.result.lose(path, at, 0, f"{why}, so the key {text(key)} may have an older value")
 
-    def skip_to_frame(self, path, content, at, expected):
+    def skip_to_frame(self, path, content, at, end, expected):
         """Where the next whole frame is, or the end; notes what lies before it."""
-        for place in range(at + 1, len(content) - FRAME.size + 1):
+        for place in range(at + 1, end):
             frame = frame_at(content, place, expected)
             if frame is not None:
                 records = None if expected is None else frame[0] - expected
                 self.result.lose(path, at, place - at, "no whole frame", records=records)
                 return place
-        rest = content[at:]
-        if any(rest):
-            self.result.lose(path, at, len(rest), "no whole frame up to the end")
-        return len(content)
+        self.result.lose(path, at, end - at, "no whole frame up to the end")
+        return end
 
 
 def frame_at(content, at, expected):

@@ -11,6 +11,9 @@ megabytes is written at once, by one thread of the process at a time, and its bu
 A dictionary is trained on the first segment, which is compressed with and without it: it stays, and is
 stored behind the last meta, if it saves more than its own length there. So a table never gets larger by it.
 
+The kernel is told to write each WRITE_BACK_BYTES as soon as they are complete. Otherwise the final fsync
+would fill the disk's queue with the whole table, and the syncs of the log would wait behind it.
+
 finish() comes back with the file on the disk (fsync). The folder is not synced here: whoever names
 the table in the manifest does that once for all new tables.
 """
@@ -43,6 +46,7 @@ cdef enum:
     ENTRY_BYTES_MAX = 1 << 26
     DICTIONARY_BYTES_MIN = 256     # Zstandard makes no shorter ones
     SAMPLE_BYTES = 512             # whole blocks as samples are too few to learn from
+    WRITE_BACK_BYTES = 1 << 20
     OWN_BLOCK_ABOVE = 4            # times the size of a block
 
 large_values = threading.Lock()
@@ -277,9 +281,13 @@ cdef class TableWriter:
         return 0
 
     cdef int _flush(self) except -1 nogil:
+        cdef uint64_t offset = self.bytes_written - self.bytes_written % WRITE_BACK_BYTES
         self._file.write(self._out.at, self._out.used)
         self.bytes_written += self._out.used
         self._out.used = 0
+        while offset + WRITE_BACK_BYTES <= self.bytes_written:
+            self._file.write_back(offset, WRITE_BACK_BYTES)
+            offset += WRITE_BACK_BYTES
         return 0
 
     cdef tuple _store_whole(self, const char* at, size_t size):
@@ -396,10 +404,13 @@ def streaming_writer(write, options, cleared_sequence=0):
 cdef class StreamFile(File):
     cdef object receiver
 
-    cdef int64_t write_some(self, const char* source, size_t count) except -1 nogil:
+    cdef int64_t write_some(self, const char* source, size_t count, int64_t offset) except -1 nogil:
         with gil:
             self.receiver(source[:count])
         return count
+
+    cdef int write_back(self, uint64_t offset, uint64_t count) except -1 nogil:
+        return 0
 
     cdef int sync_now(self) except -1 nogil:
         return 0

@@ -274,6 +274,7 @@ class Server:
                              self.loop, self.background)
         self.driver.brief_wait = disk.gauge.brief_wait
         self.background.driver, self.background.meet_damage = self.driver, store.damage.meet
+        self.engine.workplace.run_soon = self.background.run_soon
         store.flush_now, store.is_alone = self.background.flush_now, alone
         spool_into(self.directory)
         self.scrub = Scrub(store.damage, disk, partial(self.config.get, "scrub-interval"),
@@ -312,7 +313,7 @@ class Server:
 
     def follow_config(self, shared):
         def set_sync(policy):
-            self.driver.sync_always = policy == "always"
+            self.driver.sync_always = self.engine.syncs_each_commit = policy == "always"
 
         def set_pair_limit(limit_bytes):
             shared.pair_bytes_max = limit_bytes

@@ -7,8 +7,9 @@
 The rules, of which POSIX promises no more:
 
     bytes     of a file are sure to be there from its last sync on. Of what was written or cut off
-              since, any part is there: each sector of 512 (or page of 4096) bytes is the old one or the
-              new one, missing ones inside the file are zeros, and the length is any between old and new
+              since, any part is there: each sector of 512 (or page of 4096) bytes is the old one, the
+              new one or one in between, missing ones inside the file are zeros, and the length is any
+              between old and new
     names     are sure to be there from the last sync of their folder on. Of the creations, renames,
               links and removals since, any subset happened; a rename happens whole or not at all
 
@@ -27,6 +28,28 @@ class Content:
         self.bytes = bytearray()
         self.durable = b""
         self.touched = False
+        self.writes = []     # (offset, bytes) since that sync, from the first that overwrote something
+        self.before_writes = b""
+
+    def write_at(self, offset, written):
+        if not self.writes and offset < len(self.bytes):
+            self.before_writes = bytes(self.bytes)
+            self.writes.append((offset, written))
+        elif self.writes:
+            self.writes.append((offset, written))
+        overwrite(self.bytes, offset, written)
+
+    def in_between(self, random):
+        """What a reader saw at some moment since the last sync."""
+        seen = bytearray(self.before_writes)
+        for write in self.writes[:random.randrange(len(self.writes))]:
+            overwrite(seen, *write)
+        return bytes(seen)
+
+
+def overwrite(content, offset, written):
+    assert offset <= len(content)
+    content[offset : offset + len(written)] = written
 
 
 class PowerLoss:
@@ -82,12 +105,16 @@ class PowerLoss:
         if operation == "write":
             content.bytes += detail
             content.touched = True
+        elif operation == "write_at":
+            content.write_at(*detail)
+            content.touched = True
         elif operation == "cut":
             del content.bytes[detail:]
             content.touched = True
         elif operation == "sync":
             content.durable = bytes(content.bytes)
             content.touched = False
+            content.writes = []
 
     @property
     def uncertain(self):
@@ -131,11 +158,15 @@ def remaining_bytes(content, variant, random):
         return old
     least, most = sorted((len(old), len(new)))
     size = random.choice((least, most, random.randint(least, most)))
+    if variant == "cut" and content.writes:
+        at = random.randint(0, len(content.writes[-1][1])) + random.choice(content.writes)[0]
+        return (new[:at] + old[min(at, len(new)):])[:size]
     if variant == "cut":
         return (new if len(new) >= len(old) else old)[:size]
     sector = 512 if variant == "torn 512" else 4096
+    moments = (old, new, content.in_between(random)) if content.writes else (old, new)
     left = bytearray()
     for at in range(0, size, sector):
-        piece = random.choice((old, new))[at : at + sector]
+        piece = random.choice(moments)[at : at + sector]
         left += piece.ljust(min(sector, size - at), b"\0")
     return bytes(left[:size])

@@ -58,17 +58,23 @@ class Run:
         self.begun = []      # place in the journal where each batch was begun
         self.marks = [(0, 0)]
         self.checkpoint = None
+        self.has_had_dictionary = False
+        self.jobs = []       # that the engine wants done in the background
         engine = self.open()
         for i in range(BATCHES):
             self.write(engine, i)
             engine = self.disturb(engine, i)
+            self.has_had_dictionary = self.has_had_dictionary or has_dictionary(engine.path)
         if self.checkpoint is None:
             self.make_checkpoint(engine)
         engine.close()
         self.promise()
 
     def open(self):
-        return Engine.open(f"{self.root}/d", OPTIONS, disk=self.disk)
+        engine = Engine.open(f"{self.root}/d", OPTIONS, disk=self.disk)
+        engine.syncs_each_commit = True
+        engine.workplace.run_soon = self.jobs.append
+        return engine
 
     def write(self, engine, i):
         draw, batch, state = self.random, Batch(), dict(self.states[-1])
@@ -99,7 +105,7 @@ class Run:
             batch.put(key, state[key])
         self.begun.append(len(self.disk.journal))
         self.states.append(state)
-        sync = draw.random() < 0.1
+        sync = draw.random() < (0.8 if i % 110 < 40 else 0.1)      # many in a row lead to zeros
         engine.write(batch, sync=sync)
         if sync:
             self.promise()
@@ -109,6 +115,8 @@ class Run:
 
     def disturb(self, engine, i):
         chance = self.random.random()
+        while self.jobs and chance < 0.7:
+            self.jobs.pop(0)()
         if chance < 0.04:
             engine.seal()
         elif chance < 0.08:
@@ -116,7 +124,7 @@ class Run:
             self.promise()
         elif chance < 0.14:
             engine.run_steps(0, engine.greatest_hlc + 1)
-        elif chance < 0.16:
+        elif chance < 0.16 and i % 110 > 80:
             engine.close()
             self.promise()
             return self.open()
@@ -180,8 +188,9 @@ def room():
 @pytest.mark.parametrize("seed", range(RUNS))
 def test_the_power_may_go_at_every_operation(room, seed):
     run = Run(f"{room}/run", seed)
-    assert seed or has_dictionary(f"{room}/run/d")
+    assert seed or run.has_had_dictionary
     assert any(value.startswith(b"ingested") for state in run.states for value in state.values())
+    assert any(name == "write_at" and not any(detail[1]) for name, _, detail in run.disk.journal)
     loss = PowerLoss(run.disk.journal, run.root)
     for place in range(len(run.disk.journal) + 1):
         loss.advance(place)

@@ -120,6 +120,7 @@ class Machine:
                 self.power.begin_with(f"{self.root}/{name}", file.read())
         options = replace(self.world.engine_options, log_bytes_max=self.world.options.log_bytes)
         engine = Engine.open(self.root, options, disk=self.disk)
+        engine.syncs_each_commit = self.world.options.always
         self.synced_us = self.world.loop.now_us
         self.powerless = False
         self.node = self.world.node_class(self.world, self, engine)

@@ -166,6 +166,13 @@ class Background:
             future = self.running_steps[step] = self.threads_for(step).submit(step.run)
             future.add_done_callback(partial(self.step_ran, step, self.loop.time()))
 
+    def run_soon(self, job):
+        """Run a small job of the engine that nobody waits for. For any thread."""
+        try:
+            self.urgent.submit(job)
+        except RuntimeError:               # the server stops
+            job()
+
     def limits(self):
         """Return what `garbage` does, but keep expired records until they have been counted and announced,
         and what a WATCH may still have to see."""

@@ -19,7 +19,7 @@ import shutil
 from pathlib import Path
 
 from engine.errors import DamagedFile, EngineError
-from engine.files.file_names import number_of
+from engine.files.file_names import number_of, segment_name
 from engine.rescue.inspection import damage_in_log, first_damage
 from engine.tables.table import Table
 from resp_kv.shell.storage.own_files import (
@@ -166,13 +166,15 @@ class Copies:
             self.clock.stamp()             # and so is what others do when they hear from it
         self.engine.commit()
         sequence = self.engine.stats()["sequence"]
-        return first, sequence, await self.loop.run_in_executor(None, self.add_log, first)
+        await self.loop.run_in_executor(None, self.add_log, first)
+        log = self.engine.log
+        files = await self.loop.run_in_executor(None, listed, self.backup, log.number, log.written)
+        return first, sequence, files
 
     def add_log(self, first):
         self.disk.link_log(self.backup, 0 if self.disk.bytes_max else first)
         self.copy_small_files(self.backup, HOLDINGS_FILE)      # the topology must not be older than the log
         self.disk.keeps_all = False
-        return listed(self.backup)
 
     async def read(self, moment_ms, name, offset, count):
         self.check(moment_ms)
@@ -205,11 +207,14 @@ class Copies:
                               self.loop.run_in_executor(None, self.disk.trim))
 
 
-def listed(folder):
-    """[(name, bytes, ns of the last change), ...]"""
+def listed(folder, last_segment, last_bytes):
+    """[(name, bytes, ns of the last change), ...]. The log ends after so many bytes of its last segment: the
+    zeros behind them, and a prepared segment, are yet to be overwritten."""
     with os.scandir(folder) as files:
-        found = [(file.name, file.stat()) for file in files]
-    return sorted([(name, about.st_size, about.st_mtime_ns) for name, about in found])
+        found = [(file.name, file.stat()) for file in files
+                 if not (file.name.endswith(".log") and number_of(file.name) > last_segment)]
+    return sorted([(name, last_bytes if name == segment_name(last_segment) else about.st_size,
+                    about.st_mtime_ns) for name, about in found])
 
 
 def piece(path, offset, count):

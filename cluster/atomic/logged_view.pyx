@@ -16,7 +16,7 @@ from cluster.bus.work cimport FILTERED, Work
 from cluster.errors import StoreError
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, WHOLE, unit_of
 from cluster.quorum.plan cimport Plan
-from cluster.settling.settled cimport EXTRA_MS, SEEN_MS, applies_to, is_plain_actor
+from cluster.settling.settled cimport EXTRA_MS, SEEN_MS, is_plain_actor, needs_settling
 from cluster.storage.flush_records cimport flush_key
 from cluster.storage.missed_writes cimport horizon_in, missed_in, missed_range, with_write_kept
 from cluster.storage.store cimport FOUND, PENDING
@@ -97,7 +97,7 @@ cdef class LoggedView(View):
         self.note_use(key)
         if not hlc or not is_plain_actor(actor):
             return 0
-        if (self.leader.log.is_local or not applies_to(coordinator.settled, key)) and (
+        if (self.leader.log.is_local or not needs_settling(key)) and (
                 hlc == coordinator.replica.swept_hlc[<uint8_t>key[DATABASE_AT]]
                 or not needs_receipt(self, hlc)):
             return 0

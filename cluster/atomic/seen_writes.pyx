@@ -8,9 +8,9 @@ write's node would store it again although a command has built on it. So the com
                         the coordinator of its write can find out whether that has taken effect
 
 A leader does that once for each write that it does not know to be settled (cluster/settling/settled.pyx). In
-the log of a data centre, in a whole database and at cluster version 4, it stops when the write is SEEN_MS
-old. It leaves out what would take more than half of the write limit, so that no command fails for what it has
-read. With several data centres, SEEN_MS is prolonged (commits/seen_window.py).
+the log of a data centre and in a whole database, it stops when the write is SEEN_MS old. It leaves out what
+would take more than half of the write limit, so that no command fails for what it has read. With several data
+centres, SEEN_MS is prolonged (commits/seen_window.py).
 """
 
 from cluster.atomic.command_state cimport version_of

@@ -225,7 +225,7 @@ cdef class Leader:
     def tie(self, keys):
         """Send plain writes of these stored keys through the log until the entries in flight have ended
         (atomic/ties.pyx)."""
-        if not self.queue or self.log.is_local or not self.settled.is_required:
+        if not self.queue or self.log.is_local:
             return
         cdef Entry last = self.queue[-1]
         last.tied_keys = last.tied_keys or []

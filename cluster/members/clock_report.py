@@ -1,7 +1,4 @@
-"""What a node tells the others about its clocks, in each handshake and gossip frame.
-
-Releases before 0.6.0 send only `time_ms`, and ignore the rest, so this needs no cluster version.
-"""
+"""What a node tells the others about its clocks, in each handshake and gossip frame."""
 
 from typing import NamedTuple
 

@@ -14,7 +14,7 @@ minute would be a member under two names. With both, any two nodes that found co
 document is a function of plan and view.
 
 **Founders may spell the seeds differently** (seeds.py). So the plan is that of the addresses which they
-announce. While they all spell alike, they say the plan of that spelling, as release 0.5.0 does.
+announce. While they all spell alike, they say the plan of that spelling.
 
 No vote is needed, and nobody leads. A founder that hears the others too late gets the document from
 one that has it. Whoever comes when the cluster is there, and was no founder, asks to be let in

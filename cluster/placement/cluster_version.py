@@ -14,11 +14,5 @@ store stays readable for good. Decision 0048 has the reasons.
 """
 
 FIRST = 1                      # the oldest whose folders open; documents that name no version have it
-OLDEST = 4                     # that a node speaks: that of the release before
+OLDEST = 5                     # that a node speaks: that of the release before
 NEWEST = 6                     # with which new clusters begin
-
-# What waits for version 5 (release 0.6.0).
-EVENTS_OF_MOVE = 5
-EVICTION = 5
-PINS = 5
-SETTLED_READS = 5              # with the reports of settled writes, logged DELs and announced flushes

@@ -25,7 +25,7 @@ from cluster.leases.grants cimport ANYBODY
 from cluster.leases.holder cimport count_write
 from cluster.quorum.plan cimport Plan
 from cluster.requests.known_values cimport is_offered
-from cluster.settling.settled cimport applies_to
+from cluster.settling.settled cimport needs_settling
 from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.row cimport Row, newest_in
@@ -236,7 +236,7 @@ cdef class Answers:
         header.hlc, header.actor = row.hlc, row.actor
         header.deadline_ms, header.annotation = row.expiry.word, row.annotation
         header.flags |= TOMBSTONE if row.tombstone else 0
-        if not frame.header.flags & (HINTED | INTENT) and applies_to(self.settled, frame.key) and (
+        if not frame.header.flags & (HINTED | INTENT) and needs_settling(frame.key) and (
                 self.settled.allows(self.roster.plan_of(frame.key), QUORUM, frame.key,
                                     <uint32_t>frame.key_bytes, &row)):
             header.flags |= VOUCHED

@@ -8,9 +8,6 @@ repaired nothing. A comparison has no errors: what it does not confirm is read i
     READ      key: the first key    body: (size:u32 stored key)*
     VERSION   status: SAME          body: digest:u64 for each key, 0 if the replica does not tell
 
-Release 0.5.0 takes the question for a read of its first key, and that answer confirms nothing. So this needs
-no cluster version.
-
 Sources: Apache Cassandra's digest reads.
 """
 

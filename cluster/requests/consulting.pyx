@@ -8,8 +8,8 @@ What it does not answer is read as if it had not been asked: it reaches too few 
 The partition rests for a moment then, and is read in the usual way.
 
 With a value comes its version. Where this node shares the lease, and has the same one, it answers alone next.
-With a head comes its fingerprint (fingerprints.pyx), which release 0.5.0 skips. A plain write that the other
-node does not know to be settled comes at once, too, and is shown when its writer has confirmed it.
+With a head comes its fingerprint (fingerprints.pyx). A plain write that the other node does not know to be
+settled comes at once, too, and is shown when its writer has confirmed it.
 """
 
 cimport cython
@@ -23,7 +23,7 @@ from cluster.requests.fingerprints cimport Fingerprint, FingerprintSink, fingerp
 from cluster.requests.reads cimport Read, lend, needs_job
 from cluster.requests.request cimport OTHER_TYPE
 from cluster.settling.own_stamps cimport Listener
-from cluster.settling.settled cimport applies_to, is_plain_write
+from cluster.settling.settled cimport is_plain_write, needs_settling
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.expiry cimport expiry_from, has_passed
 from cluster.versions.head cimport is_head
@@ -249,7 +249,7 @@ cdef class Consulting(Course):
         self.reads.begun += 1
         if found != FOUND:
             return NO_STRING
-        if not applies_to(self.reads.settled, key) or self.reads.settled.allows(
+        if not needs_settling(key) or self.reads.settled.allows(
                 self.roster.plan_of(key), level, key, size, &row):
             return shown(&row, self.env.clock.now_ms)
         if not is_plain_write(&row) or has_passed(row.expiry, self.env.clock.now_ms):

@@ -26,6 +26,7 @@ from cluster.leases.holder cimport UNASKED_READS_MAX
 from cluster.placement.keys cimport PREFIX_BYTES, SLOTS
 from cluster.requests.asking_again cimport ask_again_when_due
 from cluster.requests.remote cimport Ticket
+from cluster.requests.settling_reads cimport SettlingReads
 from cluster.requests.writes cimport place_of
 from cluster.settling.reports cimport NEWS_A_MEMBER
 from cluster.storage.store cimport PREFETCH_MAX, Span, prefetch_line
@@ -37,7 +38,6 @@ from cluster.bus.behind import Behind
 from cluster.bus.pace import Pace
 from cluster.centre_relay.centre_relay import CentreRelay
 from cluster.quorum import levels
-from cluster.requests.legacy import WaitingReads
 from cluster.requests.overtaking import Overtaking
 from cluster.requests.takeover import HedgedWrites
 
@@ -77,7 +77,7 @@ cdef class Coordinator:
         self.affinity = Affinity(env, self.roster, replica, self.leases.gaps)
         self.settled = Settled(self.leases.grantor, replica, self.requests.stamps)
         self.reports = Reports(self.settled)
-        self.reads = WaitingReads(self.requests, self.leases.holder, self.reports)
+        self.reads = SettlingReads(self.requests, self.leases.holder, self.reports)
         self.consulting = Consulting(self.reads, self.reports)
         self.writes = Writes(self.requests, replica, self.leases, self.commits)
         self.blind = HedgedWrites(self.writes, self.reads)

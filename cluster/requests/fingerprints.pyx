@@ -106,7 +106,7 @@ cdef class KeySink(FingerprintSink):
         return self.end((fingerprint.hlc, fingerprint.digest))
 
     cdef int consulted(self, const char* value, Py_ssize_t size) except -1:
-        """Release 0.5.0 sends no fingerprints, so its collections are unknown, like strings."""
+        """A record without a fingerprint, such as a string, is unknown."""
         return self.end(NO_RECORD if value == NULL and size == 0 else None)
 
     cdef int not_consulted(self) except -1:

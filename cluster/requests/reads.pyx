@@ -30,7 +30,7 @@ from cluster.quorum.tally cimport Tally
 from cluster.requests.charging cimport charge_silence
 from cluster.requests.known_values cimport offer_value, take_offered
 from cluster.requests.request cimport database_in
-from cluster.settling.settled cimport applies_to
+from cluster.settling.settled cimport needs_settling
 from cluster.storage.replica cimport COLD, TAKEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.expiry cimport checked_deadline, has_expiry, has_passed, lane_in, same_expiry
@@ -131,7 +131,7 @@ cdef class Reads(Course):
         self.is_cold = found == PENDING
         if found == FOUND and (is_held(row) or not self.clock.believes(newest_in(row))):
             return PENDING
-        if found != FOUND or level == 1 or shows_any or not applies_to(self.settled, key):
+        if found != FOUND or level == 1 or shows_any or not needs_settling(key):
             return found
         return FOUND if self.settled.allows(plan, level, key, size, row) else PENDING
 
@@ -647,7 +647,7 @@ cdef inline bint is_enough_alone(Plan plan, Need need) noexcept:
 cdef State known_here(Reads reads, Plan plan, bytes key, int level, bint building):
     cdef State state = reads.replica.known(key)
     cdef Row row
-    if state is not None and not building and applies_to(reads.settled, key) and (
+    if state is not None and not building and needs_settling(key) and (
             reads.replica.read(key, <uint32_t>len(key), &row) == FOUND
             and not reads.settled.allows(plan, level, key, <uint32_t>len(key), &row)):
         return None

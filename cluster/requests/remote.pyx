@@ -19,8 +19,6 @@ what it does there. So each command has a *cut-off*: its sender does not give up
 proposes nothing afterwards. The receiver reads that time by the sender's clock (members/timekeeper.pyx).
 """
 
-from functools import partial
-
 cimport cython
 from cluster.bus.headers cimport ReplyHeader, clear_header, take_header
 from cluster.bus.results cimport DECLINED, FAILED, MOVED, NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
@@ -31,7 +29,6 @@ from cluster.bus.wire cimport (
     make_frame, zero,
 )
 from cluster.placement.keys cimport stored_key
-from cluster.requests.legacy cimport call_at_end
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
 from cluster.branches import reached
@@ -400,18 +397,14 @@ cdef class RemoteCommands(Course):
     # -- those of other nodes, run here -------------------------------------------------------
 
     cdef int receive_command(self, int member, object link, const Frame* frame) except -1:
-        """One without a body is a probe, which may wait for the end of a write (legacy.pyx)."""
+        """One without a body is a probe."""
         cdef IncomingCommand command
         cdef JobHeader header
         take_header(&header, frame)
         if not self.clock.agreed:
             return self.reply(link, header.request, NOT_BEGUN, None, outcome.NO_AGREED_TIME)
         if frame.body_bytes == 0:
-            answer = partial(self.answer_probe, link, header.request)
-            if not frame.header.hlc or not call_at_end(
-                    self.requests, frame.key[:frame.key_bytes], frame.header.hlc, answer):
-                answer()
-            return 0
+            return self.reply(link, header.request, APPLIED, b"+OK\r\n", None)
         if header.cut_off_ms + self.clock.drift_ms_max < self.clock.now_ms:
             return self.reply(link, header.request, NOT_BEGUN, None, outcome.GIVEN_UP)
         command = IncomingCommand.__new__(IncomingCommand)
@@ -428,9 +421,6 @@ cdef class RemoteCommands(Course):
         self.roster.last_origin = member
         self.executor.execute(command)
         return 0
-
-    def answer_probe(self, link, uint64_t request_id):
-        self.reply(link, request_id, APPLIED, b"+OK\r\n", None)
 
     cdef uint64_t cut_off_of(self, int member, const JobHeader* header) except? 0:
         """Return the cut-off of a member's command on this node's monotonic clock, or 0 if it is over."""

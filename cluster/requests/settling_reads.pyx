@@ -17,7 +17,7 @@ from cluster.requests.pending cimport Requests
 from cluster.requests.reads cimport SHOWS_ANY, UNDER_LEASE, Read, conclude, is_step_of_write, lend
 from cluster.requests.request cimport Request
 from cluster.settling.own_stamps cimport Listener
-from cluster.settling.settled cimport Settled, applies_to, is_plain_write
+from cluster.settling.settled cimport Settled, is_plain_write, needs_settling
 from cluster.versions.row cimport Row, is_held
 from libc.stdint cimport uint64_t
 
@@ -37,7 +37,7 @@ cdef class SettlingReads(Reads):
         cdef WriteWait wait
         if request.stale:
             self.repair(request)
-        if not applies_to(self.settled, request.key) or request.flags & SHOWS_ANY or is_step_of_write(
+        if not needs_settling(request.key) or request.flags & SHOWS_ANY or is_step_of_write(
                 request) or request.tally.acks & request.stood_in:
             return conclude(self, request)
         self.take_back(request)

@@ -20,7 +20,7 @@ cdef enum SweepState:
 cdef class Sweep(StampedRequest):
     cdef SweepState state
     cdef object answers                    # its SweepTally
-    cdef uint64_t announced_hlc            # names it before it has a stamp; 0 at cluster version 4
+    cdef uint64_t announced_hlc            # names it before it has a stamp
     cdef uint64_t announced_ms             # when that round began
     cdef int visits
     cdef list hidden_partitions            # whose leaders only hear of it by a visit

@@ -17,8 +17,7 @@ A flush gets one stamp, before it deletes anything. So a first round *announces*
    older, and are then released. Reads show that once the flush has ended (cluster/settling/settled.pyx).
 
 A node answers MISSED if one of its commands has a later stamp all the same, since it began to lead after the
-visit, or has outlasted its hold. The sweep is then repeated with a new stamp. At cluster version 4 there is
-no announcement, and it is also repeated if a node's clock was ahead.
+visit, or has outlasted its hold. The sweep is then repeated with a new stamp.
 """
 
 from contextlib import suppress
@@ -174,12 +173,10 @@ cdef class Sweeps(Course):
                     f"for every key, and {self.missing(answers)} cannot be reached")
             return self.requests.finish(request, NO_QUORUM, (
                 refusal(text) if request.exposure == UNSENT else f"{text}; it may still take effect"))
-        if request.hlc == 0 and self.settled.is_required:
+        if request.hlc == 0:
             request.state, request.wait_until_ms = ANNOUNCING, 0
             request.announced_hlc = request.announced_hlc or self.clock.tick()
             request.announced_ms = self.env.steady_ms()
-        elif request.hlc == 0:
-            self.stamp(request)
         return self.send_round(request)
 
     cdef int begin_again(self, Request any_request) except -1:
@@ -206,7 +203,7 @@ cdef class Sweeps(Course):
         header.request, header.sent_hlc = request.id, header.hlc - 1       # (see Answers.receive_sweep)
         header.since = request.plan.since
         header.flags = ANNOUNCES if request.state == ANNOUNCING else (
-            AWAITED | LAST_ROUND * is_last_round(request) | INSISTS * (request.state == INSISTING))
+            AWAITED | LAST_ROUND | INSISTS * (request.state == INSISTING))
         frame = make_frame(SWEEP, &header, PyBytes_AS_STRING(request.key), 1, b"", 0)
         if request.state == ANNOUNCING:
             self.holds.announce(request.key[0], self.roster.actor, request.announced_hlc)
@@ -241,7 +238,6 @@ cdef class Sweeps(Course):
         elif status in (SUPERSEDED, MISSED) and self.clock.believes(ack.newest_hlc):
             answers.take(member)               # it has swept what is older
             request.has_missed_command |= status == MISSED
-            request.tally.older = OTHERS
             request.newest_hlc = max(request.newest_hlc, ack.newest_hlc)
         else:
             answers.refuse(member)
@@ -268,13 +264,11 @@ cdef class Sweeps(Course):
         if request.answers.enough():
             if request.state == ANNOUNCING:
                 return self.end_announcement(request)
-            if not request.has_missed_command and (
-                    not tally.older or is_last_round(request) or request.state == INSISTING):
+            if not request.has_missed_command:
                 return 0 if self.waits_for_leases(request) else self.finish(request, SUCCESS, None)
             if not may_restamp(request):
                 return self.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
-            if request.announced_hlc:
-                reached("an announced flush is stamped again")
+            reached("an announced flush is stamped again")
             request.rounds += 1
             self.restamps += 1
             self.clock.follow(request.newest_hlc)
@@ -404,11 +398,6 @@ cdef void name_sweep(Header* header, Sweep request, uint64_t actor) noexcept:
 
 cdef tuple flush_of(Sweep request, uint64_t actor):
     return request.key[0], actor, request.announced_hlc, request.hlc
-
-
-cdef inline bint is_last_round(Sweep request) noexcept:
-    """Return whether its stamp has passed the clocks of enough members. What is newer has come beside it."""
-    return request.rounds != 0 or request.announced_hlc != 0
 
 
 cdef int sweep_here(Sweeps sweeps, Sweep request) except -1:

@@ -150,14 +150,14 @@ cdef class Reports:
         self.settled.completed.clear()
         self.due_ms = self.env.monotonic_ms + REPORT_MS + MEMBER_MS * members
         for member in range(members):
-            if own.has_news[member] and member != self.roster.me and self.settled.is_required:
+            if own.has_news[member] and member != self.roster.me:
                 self.env.send_soon(member, frame)
             own.has_news[member] &= own.news_count
         return 0
 
     def member_back(self, int member):
         """It may have restarted, or have missed reports."""
-        if self.settled.is_required and self.own.tail > 1:
+        if self.own.tail > 1:
             partitions = [plan.partition for plan in self.roster.plans
                           if member in plan.replicas and self.settled.complete_hlc[plan.partition]]
             self.env.send_soon(member, self.report(0, False, encoded_logs(self.settled, partitions)))

@@ -17,7 +17,6 @@ cpdef enum:
 
 @cython.final
 cdef class Settled:
-    cdef public bint is_required           # the cluster version lets reads insist on settled versions
     cdef Roster roster
     cdef Replica replica
     cdef Grantor grantor
@@ -52,6 +51,6 @@ cdef inline bint is_plain_write(const Row* row) noexcept:
     return is_plain_actor(row.actor) and not row.annotation
 
 
-cdef inline bint applies_to(Settled settled, const char* key) noexcept:
+cdef inline bint needs_settling(const char* key) noexcept:
     """Return whether reads of a stored key insist on settled versions. A whole database has its leader."""
-    return settled.is_required and <uint8_t>key[DATABASE_AT] < WHOLE
+    return <uint8_t>key[DATABASE_AT] < WHOLE

@@ -113,7 +113,7 @@ cdef class Settled:
         """This node has completed an entry of the log over all replicas, which it proposed at that time. The
         others need not hear of one that concerns only whole databases."""
         self.complete_hlc[plan.partition] = max(self.complete_hlc[plan.partition], hlc)
-        if self.is_required and is_news:
+        if is_news:
             self.completed.add(plan.partition)
             self.own.note_news(plan, 0)
         return 0

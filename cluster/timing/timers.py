@@ -79,7 +79,6 @@ VERDICT = Timer(30, 1)                 # beyond a time-out, for its coordinator 
 COORDINATOR = Timer(400, 2)            # for the coordinator of a write in doubt, before the log decides
 DOUBT = Timer(600, 3)                  # for a later write, which may wait for the lost coordinator's lease
 SETTLING = Timer(40, 2)                # for a write that a read has met to end, before the log is asked
-UNFINISHED_WRITE = Timer(400, 5)       # the same at cluster version 4, where the read then shows it
 ASK_DOCUMENT = Timer(100, 1)           # between two requests for a newer document
 JOB = Timer(0, 7)                      # at least, for a forwarded command: an election, reads, its entry
 

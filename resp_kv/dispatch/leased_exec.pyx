@@ -88,8 +88,7 @@ cdef bint may_read_alone(Connection c) except -1:
         return False
     if pipeline.checked_slots and pipeline.redirection.order is not None:      # it might overtake a MOVED one
         return False
-    return (roster.reads_all and pipeline.coordinator.settled.is_required
-            and level == pipeline.write_level and level in (QUORUM, LOCAL_QUORUM)
+    return (roster.reads_all and level == pipeline.write_level and level in (QUORUM, LOCAL_QUORUM)
             and roster.has_one_log(roster.plans[0], level))
 
 

@@ -83,7 +83,7 @@ class Blocking(PeerProtocol):
     blocked: BlockedClients
 
     def frames(self) -> Mapping[str, FrameHandler]:
-        return dict.fromkeys("QSP", self.blocked.receive)
+        return dict.fromkeys("QS", self.blocked.receive)
 
     def tick(self) -> None:
         self.blocked.tick()

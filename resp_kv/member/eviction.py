@@ -1,4 +1,4 @@
-"""Eviction on a cluster (decision 0093). From cluster version 5 on, members make these calls (peer_calls.py):
+"""Eviction on a cluster (decision 0093). Members make these calls (peer_calls.py):
 
     EVICTION-MODES modes                        which keys of each physical database its directives give up
     EVICTION-GRANT bytes refusal                how much the callee's clients may write (eviction/throttle.py)
@@ -17,7 +17,6 @@ from typing import Any
 
 from cluster.atomic.task import Levels
 from cluster.bus.wire import STRICT
-from cluster.placement.cluster_version import EVICTION
 from cluster.placement.document import Document
 from cluster.placement.keys import RECEIPTS, items_database, stored_key
 from cluster.quorum.levels import QUORUM
@@ -36,7 +35,6 @@ MODES, GRANT, RUN = b"EVICTION-MODES", b"EVICTION-GRANT", b"EVICTION-RUN"
 ALL_DATABASES = bytes([ALL_KEYS]) * len(NO_DATABASES)
 BOUND_PER_HINT_BYTE = 16           # for each absent member. Repair brings it the writes without a hint
 
-TOO_EARLY = f"eviction waits for cluster version {EVICTION}. Run `resp-kv cluster upgrade`"
 DISAGREEMENT = ("its eviction-databases or eviction-policy differ from those of most nodes. Only what a "
                 "majority allows is evicted: give all nodes the same directives")
 NO_MAJORITY = "eviction needs a majority of the nodes"
@@ -57,7 +55,7 @@ class SharedEviction(LocalEviction, PeerProtocol):
 
     @property
     def is_possible(self) -> bool:
-        return bool(self.node.cluster is not None and self.node.cluster_version >= EVICTION)
+        return self.node.cluster is not None
 
     # -- which databases ----------------------------------------------------------------------
 
@@ -108,7 +106,7 @@ class SharedEviction(LocalEviction, PeerProtocol):
         self.throttle.use_databases(bytes(map(max, self.caches, agreed)))
         self.obstacle = NO_MAJORITY if self.evictor.modes != self.caches else ""
         differs = self.caches != self.modes or bytes(map(max, self.modes, agreed)) != self.modes
-        self.disagreement = "" if not differs else DISAGREEMENT if self.is_possible else TOO_EARLY
+        self.disagreement = DISAGREEMENT if differs and self.is_possible else ""
         self.limit_hints()
 
     def presumed(self, member: int) -> bytes:

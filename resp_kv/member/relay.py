@@ -2,7 +2,7 @@
 
     L   flags: what kinds of channels clients of the sender listen to; at once when that grows, and again.
         With HEARD it is the answer, which repeats them. annotation: the sender's hardware clock
-        (interest/lateness.py), which is 0 before release 0.5.0.
+        (interest/lateness.py).
     B   flags: the kind, key: the channel, body: the message. It goes to the nodes that listen to that channel
         (interest/outbox.py).
 

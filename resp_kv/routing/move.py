@@ -9,7 +9,6 @@ The key is in both databases for a moment, and stays there if the node of its cl
 never in none. COPY to such a database is the first step alone. Expiry is no change (execute/watching.py).
 """
 
-from cluster.placement.cluster_version import EVENTS_OF_MOVE
 from cluster.quorum.failure import as_failure, partly_done
 from resp_kv.commands.table import row_of
 from resp_kv.resp.encoding import elements_of
@@ -42,7 +41,7 @@ class CrossDatabaseMove:
             self.then(reply, error)
             return
         dot, self.copy_dot = [dot_of(element.split()[1:]) for element in elements_of(reply)]
-        if isinstance(dot, Copied) and self.router.node.cluster_version >= EVENTS_OF_MOVE:
+        if isinstance(dot, Copied):
             dot = Moved(*dot)
         self.router.run(deletion(self.job, self.key, dot), self.deleted)
 

@@ -21,7 +21,7 @@ from cluster.bus.roster cimport has_local_log, is_logged_level
 from cluster.commits.logs cimport CommitLogs
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, WHOLE
 from cluster.quorum.plan cimport Plan
-from cluster.settling.settled cimport applies_to
+from cluster.settling.settled cimport needs_settling
 from resp_kv.routing.access cimport OVERWRITES, READS_KEY, READS_KEYS, UPDATES
 
 from cluster.quorum import levels
@@ -133,13 +133,13 @@ cdef Leader choose_log(Coordinator coordinator, Job job, Plan plan):
     if job.needs_log or coordinator.replica.refilling[plan.partition] or coordinator.replica.refilling[SLOTS]:
         return leader
     if len(job.stored) == 1 and not leader.holds_lease() and kind_of_job(roster, job) == PLAIN_WRITE:
-        return leader if is_counted_in_log(coordinator, job, plan) else None
+        return leader if is_counted_in_log(job, plan) else None
     return leader
 
 
-cdef bint is_counted_in_log(Coordinator coordinator, Job job, Plan plan) except -1:
+cdef bint is_counted_in_log(Job job, Plan plan) except -1:
     """Return whether a plain write tells its client what it has found, as DEL does, and so needs the log."""
-    return (not job.has_no_leader and applies_to(coordinator.settled, <bytes>job.stored[0])
+    return (not job.has_no_leader and needs_settling(<bytes>job.stored[0])
             and not has_local_log(plan, job.level()) and not job.only_overwrites())
 
 
@@ -147,7 +147,7 @@ cdef bint may_delete_without_log(Coordinator coordinator, Job job) except -1:
     """Return whether a job has been sent to the log for nothing but an exact count."""
     cdef Plan plan = coordinator.roster.plan_of(<bytes>job.stored[0])
     return (len(job.stored) == 1 and kind_of_job(coordinator.roster, job) == PLAIN_WRITE
-            and is_counted_in_log(coordinator, job, plan) and not job.needs_log
+            and is_counted_in_log(job, plan) and not job.needs_log
             and not (coordinator.replica.refilling[plan.partition] or coordinator.replica.refilling[SLOTS]))
 
 

@@ -1,9 +1,6 @@
 """GET, SET, DEL and FLUSHDB at the default settings are linearizable on real nodes, also while a link is cut.
-
-PLAIN_HISTORIES_OF=before runs the release before, on which these tests fail.
 """
 
-import os
 import random
 import threading
 import time
@@ -20,7 +17,6 @@ from tests.e2e.following.harness import writing
 from tests.e2e.network import Network, why_not
 from tests.e2e.server import eventually
 from tests.sim.linear import ANY_VALUE, is_linearizable
-from tests.upgrade.releases import InstalledCluster
 
 KINDS = ("GET",) * 10 + ("SET",) * 6 + ("GETSET", "DEL")
 CALLS_A_KEY = 100                  # then clients go on to the next one, which keeps the search short
@@ -88,9 +84,8 @@ class History:
 
 @contextmanager
 def started(folder, nodes, cuts_links):
-    kind = InstalledCluster if os.environ.get("PLAIN_HISTORIES_OF") == "before" else Cluster
     with (Network(nodes) if cuts_links else nullcontext() as network,
-          kind(folder, *FEW_PARTITIONS, nodes=nodes, network=network) as cluster):
+          Cluster(folder, *FEW_PARTITIONS, nodes=nodes, network=network) as cluster):
         yield cluster
 
 

@@ -38,8 +38,7 @@ class Operation:
                  "value", "dots", "dot", "siblings", "node", "generation", "start_us", "end_us",
                  "result", "text", "tombstone", "reply", "taken", "deadline_ms", "final", "annotation",
                  "deadlines", "others", "shown", "item", "items", "shows_nothing", "at_former_replica",
-                 "asked_deadline_ms", "life_ms", "seen", "answered_ms", "stamps", "is_logged",
-                 "late_us")
+                 "asked_deadline_ms", "life_ms", "seen", "answered_ms", "stamps", "late_us")
 
     def __init__(self, client, number, kind, key, level, need, timeout_ms):
         self.client, self.number, self.kind, self.key = client, number, kind, key
@@ -53,7 +52,6 @@ class Operation:
         self.seen = None                   # of a read: the State that it met, if that was observed
         self.late_us = None                # when its answer came, after its client had given up
         self.stamps = Stamps() if kind == "SET" else None
-        self.is_logged = level == "SERIAL"         # of a read: it went through the commit log
         self.final = False                 # a read after everything was healed
         self.annotation = 0                # of an EXPIRE or PERSIST: its hlc; its `dot` is what it saw
         self.deadlines = {}                # of a read: dot -> (deadline as stored, annotation)
@@ -131,7 +129,6 @@ class Key:
         self.writes, self.reads, self.annotations = [], [], []
         self.judged = 0                      # so many of the reads
         self.grown_us = []                   # when all fields of a hash were written anew, as records
-        self.logged_runs = []                # (timestamp, the State that it was shown) of logged commands
         self.rewritten = []                  # by which commands, of the other collections
         self.ran = {}                        # their commands -> a number that grows with each run
         self.endings = []                    # the DELs, EXPIREs and PERSISTs among them

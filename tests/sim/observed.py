@@ -29,7 +29,7 @@ from tests.sim.elements import observed as elements
 from tests.sim.history import NO, OK, OPEN
 from tests.sim.requests import is_plain_get
 from tests.sim.serving import ServingNode, command_table
-from tests.sim.stamps import LOG_ACTORS, Restamp
+from tests.sim.stamps import Restamp
 from tests.sim.stored import record_of, state_of
 
 OPERATIONS_MAX = 4096
@@ -182,24 +182,18 @@ class ObservedNode(ServingNode):
     def frame_arrives(self, member, link, frame):
         if self.reading:
             self.note_ended_reads()
-        if frame[8] in b"FWO":
+        if frame[8] in b"FW":
             self.note_write_frame(frame)
         elif frame[8:9] == b"A" and frame[STATUS_AT] == SUPERSEDED:
             self.note_superseded(split_frame(frame)[2])
         super().frame_arrives(member, link, frame)
 
     def note_write_frame(self, frame):
-        """A SET arrives at its coordinator or a replica, or the coordinator's answer at the client's node."""
-        _, kind, header, _, _ = split_frame(frame)
+        """A SET arrives at its coordinator or a replica."""
+        header = split_frame(frame)[2]
         stamps = self.world.stamps_of((header["hlc"], header["actor"]))
-        if stamps is None:
-            return
-        if kind == "O":
-            stamps.answered.add(header["hlc"])
-        elif not header["flags"] & QUIET:
+        if stamps is not None and not header["flags"] & QUIET:
             stamps.arrivals[self.number, frame] += 1
-        if kind == "F":
-            stamps.forwarded.add(header["hlc"])
 
     def note_superseded(self, header):
         request = self.coordinator.requests.pending.get(header["request"])
@@ -301,7 +295,6 @@ class Witness:
             return elements.observe(operation, self.world.running, client, call)
         if operation.kind == "GET":
             operation.seen = keyspace.state(args[1])
-            operation.is_logged = hasattr(keyspace, "view") and bool(keyspace.view.actor & LOG_ACTORS)
             return call()
         if operation.key.mode == "bag":
             return self.change_hash(operation, keyspace.view, call)
@@ -331,8 +324,7 @@ class Witness:
 
         if self.world.stamps_of((request.hlc, request.actor)) is None:
             self.world.running.note_unexpected(request)    # made in this turn, and pending no more
-        if stamps := self.world.stamps_of((request.hlc, request.actor)):
-            stamps.enter_log(request.hlc)
+        stamps = self.world.stamps_of((request.hlc, request.actor))
         write(log, request, yields_above, is_in_doubt, ended if stamps else then)
 
     def write_anew(self, run_for, job, context, view):
@@ -345,16 +337,9 @@ class Witness:
             operation.stamped(*(dot or first))
             key, now_us = operation.key, self.world.loop.now_us
             if operation.kind == "SET" and (restamp := operation.stamps.run_in_log(
-                    first, dot, now_us, operation.result == OPEN, key.logged_runs)):
+                    dot, now_us, operation.result == OPEN)):
                 self.world.uncommitted.append((key, restamp))
         return reply
-
-    def note_logged_run(self, key, view, written):
-        """A command that has not had to read other replicas was shown the version of its own."""
-        seen = view.reads.states.get(key.stored)
-        if seen is None:
-            seen = state_of(record_of(self.world.running.store, key.stored))
-        key.logged_runs.append((max(written.hlc, written.annotation), seen))
 
     def change_hash(self, operation, view, call):
         before = view.state(operation.key.stored).head
@@ -376,8 +361,6 @@ class Witness:
         if key.stored not in view.overlay.written:
             return reply
         first = winner(view.overlay.written_state(key.stored))
-        if view.actor & LOG_ACTORS and not view.reads.unread and key.mode not in ("counter", "serial"):
-            self.note_logged_run(key, view, first)
         if operation.annotates:
             self.note_annotation(operation, seen, first, view.clock.last)
             return reply

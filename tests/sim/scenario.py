@@ -7,7 +7,7 @@ sort of fault and storms all occur.
 from dataclasses import dataclass, field
 
 from cluster.centre_relay.sender import FRAME_BYTES_MIN
-from cluster.placement.cluster_version import NEWEST, SETTLED_READS
+from cluster.placement.cluster_version import NEWEST
 from tests.sim.clock import stream
 from tests.sim.faults import KINDS, draw_bad_disks, draw_schedule
 
@@ -144,7 +144,7 @@ class Options:
     @property
     def orders_plain_commands(self):
         """Whether these are linearizable at QUORUM, too."""
-        return self.first_version >= SETTLED_READS and not self.has_fallbacks
+        return not self.has_fallbacks
 
     def __str__(self):
         name = f" of {self.scenario}" if self.scenario else ""

@@ -4,20 +4,15 @@ In the scripts, the key's replicas are the nodes 0, 1 and 2, and node 3 has no c
 """
 
 from dataclasses import replace
-from unittest.mock import patch
 
 import pytest
 
-from cluster import node as cluster_node
-from cluster.placement.cluster_version import NEWEST
 from tests.sim.checkers import Violation
 from tests.sim.history import OK, OPEN
 from tests.sim.named import linear
 from tests.sim.scenario import PARTITIONS
 from tests.sim.scripted import ScriptedWorld
 from tests.sim.search import passed, reaching
-
-AS_AT_VERSION_4 = patch.object(cluster_node, "SETTLED_READS", NEWEST + 1)
 
 
 class OrderedWorld(ScriptedWorld):
@@ -90,11 +85,17 @@ def two_deletes(world):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("script", [around_a_command, around_another_set, around_an_unfinished_set])
+@pytest.mark.parametrize("script", [around_a_command, around_another_set])
 def test_a_case_is_linearizable_only_with_settled_reads(script):
     run(script)
-    with AS_AT_VERSION_4, pytest.raises(Violation, match="no order explains"):
-        run(script)
+    with pytest.raises(Violation, match="no order explains"):
+        run(script, canary="premature")
+
+
+@pytest.mark.slow
+def test_a_set_that_only_a_cut_off_lease_holder_has_is_not_shown_and_then_lost():
+    with reaching("a read waits for the end of a write"):
+        run(around_an_unfinished_set)
 
 
 @pytest.mark.slow
@@ -175,7 +176,6 @@ def test_a_history_passes(seed):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("canary", [pytest.param(AS_AT_VERSION_4, id="as at version 4"), "premature"])
-def test_a_canary_is_caught(search, canary):
-    search.catch_alone(lambda seed: replace(linear(seed), serial_levels=("QUORUM",)), canary,
+def test_a_canary_is_caught(search):
+    search.catch_alone(lambda seed: replace(linear(seed), serial_levels=("QUORUM",)), "premature",
                        "no order explains")

@@ -12,19 +12,20 @@ CODE = [path.relative_to(ROOT) for path in sources(*OURS)]
 CURRENT = [path for path in CODE if "legacy" not in path.with_suffix("").parts]
 LEGACY = [path for path in CODE if path.name in ("legacy.py", "legacy.pyx")
           or path.parts[-2:] == ("legacy", "__init__.py")]
-# An `if` that compares with a gate: its block, and that of its `else`.
-BRANCHES = re.compile(rf"(?m)^( *)(?:el)?if .* (<|>=) (?:{'|'.join(GATES)})\b.*:\n((?:\1 .*\n)+)"
-                      r"(?:\1else:\n((?:\1 .*\n)+))?")
 
 
 def header_of(path):
     return " ".join((ROOT / path).read_text().split('"""')[1].split())
 
 
-def longest_older_branch(text):
-    """Return the most lines that a text runs in a block of their own below some gate."""
+def longest_older_branch(text, gates):
+    """Return the most lines that a text runs in a block of their own below one of these gates."""
+    # An `if` that compares with a gate: its block, and that of its `else`.
+    names = "|".join(gates) or "(?!)"
+    branches = re.compile(rf"(?m)^( *)(?:el)?if .* (<|>=) (?:{names})\b.*:\n((?:\1 .*\n)+)"
+                          r"(?:\1else:\n((?:\1 .*\n)+))?")
     return max([(block if sign == "<" else otherwise).count("\n")
-                for _, sign, block, otherwise in BRANCHES.findall(text)], default=0)
+                for _, sign, block, otherwise in branches.findall(text)], default=0)
 
 
 def test_no_gate_outlives_the_version_below_it():
@@ -49,11 +50,12 @@ def test_a_legacy_module_names_the_files_that_use_it():
 
 
 def test_elsewhere_an_older_version_gets_one_line():
-    assert [str(path) for path in CURRENT if longest_older_branch((ROOT / path).read_text()) > 1] == []
+    assert [str(path) for path in CURRENT
+            if longest_older_branch((ROOT / path).read_text(), GATES) > 1] == []
 
 
 def test_a_longer_branch_would_be_noticed():
-    gate = next(iter(GATES))
-    assert longest_older_branch(f"if version < {gate}:\n    one()\n    two()\nthree()\n") == 2
-    assert longest_older_branch(f"if version >= {gate}:\n    one()\nelse:\n    two()\n    three()\n") == 2
-    assert longest_older_branch(f"if version >= {gate}:\n    one()\n    two()\n") == 0
+    for text, lines in [("if version < GATE:\n    one()\n    two()\nthree()\n", 2),
+                        ("if version >= GATE:\n    one()\nelse:\n    two()\n    three()\n", 2),
+                        ("if version >= GATE:\n    one()\n    two()\n", 0)]:
+        assert longest_older_branch(text, ["GATE"]) == lines

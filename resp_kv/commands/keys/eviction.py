@@ -7,10 +7,8 @@ key, and comes before every plain SET that it has not seen.
 from collections.abc import Callable
 from typing import Any
 
-from cluster.placement.cluster_version import EVICTION
 from resp_kv.commands import parsing
 from resp_kv.commands.table import KEY, PER_RECORD, arg, command
-from resp_kv.errors import CommandError
 
 EVICT = b"kv.evict"
 
@@ -25,8 +23,6 @@ register: Callable[[Handler], Handler] = command(
 @register
 def evict(client: Any, args: list[bytes]) -> int:
     key, stamp, keyspace = args[1], parsing.integer(args[2]), client.keyspace
-    if client.node.cluster_version < EVICTION:
-        raise CommandError(f"ERR eviction waits for cluster version {EVICTION}")
     written_hlc = keyspace.written_hlc(key)
     if written_hlc is None or not is_unchanged(written_hlc, stamp, client.node.traffic.replicated):
         return 0

@@ -1,7 +1,6 @@
 from collections.abc import Callable
 
 EVALUATED: int
-UNSPECIFIED: int
 LOADED: int
 SCRIPTS_MAX: int
 

@@ -3,7 +3,6 @@
 Each *origin* has a pool, from which the least recently used script goes first:
 
     EVALUATED      came with EVAL, here or at another node. These give way to the loaded ones
-    UNSPECIFIED    passed on by a node of release 0.5.0, which got it before frames told the origin
     LOADED         came with SCRIPT LOAD. These go only when they alone exceed the limits
 
 A script only ever moves down this list. The newest of a pool stays, whatever its size.
@@ -20,13 +19,13 @@ from collections import OrderedDict
 
 from resp_kv.scripting.lua import sha1
 
-EVALUATED, UNSPECIFIED, LOADED = range(3)
+EVALUATED, LOADED = range(2)
 SCRIPTS_MAX = 10_000
 
 cdef enum:
     SHA_BYTES = 40
     OVERHEAD_BYTES = 300               # of a Script and its entries
-    UNLOADED_DIVISOR = 4               # of `bytes_max`, for each of the first two pools
+    UNLOADED_DIVISOR = 4               # of `bytes_max`, for the first pool
     RESERVE_DIVISOR = 20               # of each limit, for the first pool when the last one is full
     MANY_EVALUATED = 500               # as many as Redis keeps
     MANY_EVALUATED_BYTES_MAX = 4 << 20     # of a pool that has more
@@ -66,7 +65,7 @@ cdef class ScriptCache:
                 + sum([size_of(script) for script in list(self.retained.values())]))
 
     def clear(self):
-        self.pools = Pool(), Pool(), Pool()
+        self.pools = Pool(), Pool()
         self.by_sha = {}
         self.by_text = {}
         self.latest = None
@@ -132,13 +131,11 @@ cdef class ScriptCache:
         return 0
 
     cdef int trim(self) except -1:
-        cdef Pool evaluated, unspecified, loaded
-        evaluated, unspecified, loaded = self.pools
+        cdef Pool evaluated, loaded
+        evaluated, loaded = self.pools
         cdef Py_ssize_t unloaded_bytes_max = self.bytes_max // UNLOADED_DIVISOR
         while exceeds(loaded, SCRIPTS_MAX, self.bytes_max):
             self.evict_from(loaded)
-        while exceeds(unspecified, SCRIPTS_MAX, unloaded_bytes_max):
-            self.evict_from(unspecified)
         while exceeds(evaluated, room_beside(len(loaded.scripts), SCRIPTS_MAX),
                       min(unloaded_bytes_max, room_beside(loaded.size, self.bytes_max))):
             self.evict_from(evaluated)

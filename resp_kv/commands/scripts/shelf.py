@@ -10,7 +10,8 @@ by then. So a node remembers the changes that only other nodes have told it, and
 
     between nodes   "l" and a name: stamp:u64, then the code, nothing if it is deleted
                     "k": the text of a loaded script     "e": that of an EVAL
-                    "s": one of unspecified origin (cache.pyx)     "x": forget all scripts
+                    "s": one of unknown origin, which release 0.6.0 may pass on; it counts as loaded
+                    "x": forget all scripts
 """
 
 import logging
@@ -18,7 +19,7 @@ import re
 from functools import partial
 from struct import pack, unpack_from
 
-from resp_kv.commands.scripts.cache import EVALUATED, LOADED, UNSPECIFIED, ScriptCache
+from resp_kv.commands.scripts.cache import EVALUATED, LOADED, ScriptCache
 from resp_kv.errors import CommandError
 from resp_kv.messages.channels import CODE_KIND
 from resp_kv.scripting.lua import share_of
@@ -26,8 +27,8 @@ from resp_kv.scripting.lua import share_of
 log = logging.getLogger("resp_kv.scripting")
 
 LIBRARY, NO_SCRIPTS = b"l", b"x"
-SCRIPT_KEYS = {EVALUATED: b"e", UNSPECIFIED: b"s", LOADED: b"k"}
-ORIGINS = {key: origin for origin, key in SCRIPT_KEYS.items()}
+SCRIPT_KEYS = {EVALUATED: b"e", LOADED: b"k"}
+ORIGINS = {key: origin for origin, key in SCRIPT_KEYS.items()} | {b"s": LOADED}
 DELETED_MAX = 1000
 GREETING_BYTES_MAX = 4 << 20         # of the scripts that a new connection carries
 STAMP_BYTES = 8

@@ -142,7 +142,6 @@ class SharedCounts(PeerProtocol):
             self.local.relay.send_one(member, COUNT_KIND, ASK, b"")
 
     def heard_request(self, member: int, key: bytes, body: bytes) -> None:
-        """Release 0.5.0 sends other keys until it has heard of cluster version 4, and a listing then."""
         if key == ASK:
             self.begin_listing(member)
 

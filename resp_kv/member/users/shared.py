@@ -163,8 +163,6 @@ class SharedUsers(PeerProtocol):
                 oldest_ms = self.node.now_ms - self.local.env.timers.of(timers.USERS_LATE, member)
                 is_old = any(entry.at_ms < oldest_ms for entry in update.live.values())
                 self.merge(member, update, is_late=kind == b"LATE" or is_old, absent=list(map(int, absent)))
-            case [b"LOGOUT"]:                  # from release 0.5.0, until it has heard of cluster version 4
-                pass
             case [b"CONFIRM", *words]:
                 if member in self.owed:
                     self.send_all(member, b"ALL")

@@ -72,8 +72,7 @@ class Attempt(Group):
         self.unchecked: Collection[int] = ()
         self.home.partitions = [part.partition for part in self.others]
         self.joined.use_home(self.home.partition)
-        if not any(transaction.marks_reads for transaction in transactions):
-            self.joined.compare_reads()
+        self.joined.compare_reads()
         header.home = self.home.partition
 
     def choose_first(self, awaited_key: bytes | None) -> int | None:
@@ -163,14 +162,6 @@ class Attempt(Group):
         shares = [share for part in last for share in part.shares if share.key]
         return (len(shares) == 1 or not any(share.has_effects for share in shares)
                 or self.transactions[0].failed_checks >= FAILED_CHECKS_MAX)
-
-    def refuse(self, transactions: list[Transaction], failure: Failure) -> None:
-        """One that only reads needs no disk that takes writes, and so goes back to reading."""
-        first = self.transactions[0]
-        if len(self.transactions) == 1 and not first.divided.has_effects and is_lack_of_room(failure):
-            first.readings = 0
-        else:
-            super().refuse(transactions, failure)
 
     def check(self) -> Generator[Round, None, bool]:
         """Return whether the partitions still have their marks. The home checks its own as it decides, but

@@ -13,7 +13,7 @@ cpdef enum State:          # of a part. The numbers are stored
 
 cpdef enum Step:           # see steps.pyx
     HOLD, HOLD_FIRST, CHECK, DECIDE, COMMIT, ABORT, CLOSE, INSPECT, READ, VALIDATE, WATCH
-    PIN, UNPIN, REREAD     # from cluster version 5 on
+    PIN, UNPIN, REREAD
 
 
 cpdef enum Verdict:        # on a step in one partition

@@ -51,8 +51,7 @@ class Reading(Group):
         yield (check := self.new_round(Step.VALIDATE, list(self.parts.values())))
         changed = [answer.partition for answer in check.objections if answer.partition not in unchecked]
         self.answer_all_but([*check.failures, *changed])
-        if self.transactions[0].may_pin:
-            self.note_overwritten(changed)
+        self.note_overwritten(changed)
 
     def answer_all_but(self, failed: list[int]) -> None:
         """Transactions with a key in one of these partitions, or with one that has expired, read again."""

@@ -9,7 +9,6 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from cluster.bus.deadline import new_deadline
-from cluster.placement.cluster_version import PINS
 from cluster.quorum.failure import refusal
 from resp_kv.routing.across.admission import levels_of_steps
 from resp_kv.routing.across.attempt import Attempt, Phase
@@ -70,7 +69,7 @@ class Scheduler:
         age_hlc = self.clock.stamp() if self.clock.agreed else self.clock.last
         self.counts["transactions"] += 1
         self.waiting.append(Transaction(job, divided, then, deadline, age_hlc, self.counts["transactions"],
-                                        is_alone, self.router.node.cluster_version >= PINS))
+                                        is_alone))
         self.router.node.watches.add(self.waiting[-1], job.watched)
         self.depart_soon()
 
@@ -259,5 +258,4 @@ def kind_of(transaction: Transaction) -> object:
     """Return what is equal for the transactions that may be joined."""
     if transaction.is_alone:
         return transaction
-    return (transaction.holds_keys, transaction.pins_keys, transaction.marks_reads, transaction.job.resp,
-            transaction.overwritten)
+    return transaction.holds_keys, transaction.pins_keys, transaction.job.resp, transaction.overwritten

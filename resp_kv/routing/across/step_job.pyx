@@ -27,7 +27,6 @@ from resp_kv.routing.execute.forwarding cimport RoutedJob
 
 from cluster.bus.wire import BadFrame
 from cluster.errors import NeedsDisk, StoreError
-from cluster.placement.cluster_version import PINS
 from cluster.quorum.failure import refusal
 from cluster.versions.fields import Malformed
 from resp_kv.commands import load
@@ -124,7 +123,7 @@ cdef class StepJob(Job):
         just been set, or writes have just met other pins. The leader then pins them unasked. At a distance
         that would not do without detours."""
         if self.step not in (HOLD, HOLD_FIRST) or len(self.stored) - len(self.requests) <= FEW_KEYS or (
-                view.coordinator.roster.farthest_ms or router.node.cluster_version < PINS):
+                view.coordinator.roster.farthest_ms):
             return False
         cdef uint64_t since_ms = view.clock.now_ms - RECENT_MS
         return router.locks.mark_waits.plain_write_ms >= since_ms or (

@@ -18,7 +18,6 @@ from resp_kv.routing.across.parts import Header, Part, Share, Step, Verdict, new
 from resp_kv.routing.across.pins import FEW_KEYS
 from resp_kv.routing.across.rounds import Round, answer_after, scope_of
 
-READINGS_MAX = 2                   # after which one that only reads holds its keys, if it cannot pin them
 ABOUT_THE_STEP = re.compile("the outcome (of the write )?is unknown: |; the write may still take effect")
 
 Then = Callable[[bytes | None, Failure | None], object]
@@ -35,7 +34,6 @@ class Transaction:
     age_hlc: int
     arrival: int                           # its number at this node
     is_alone: bool                         # it is joined with no other
-    may_pin: bool                          # the cluster version allows it
     was_tried: bool = False                # or an earlier one of its closed connection
     readings: int = 0                      # that were outdated before they could count
     failed_checks: int = 0
@@ -51,21 +49,16 @@ class Transaction:
 
     @property
     def holds_keys(self) -> bool:
-        return self.divided.has_effects or (self.readings >= READINGS_MAX and not self.may_pin)
+        return self.divided.has_effects
 
     @property
     def pins_keys(self) -> bool:
         """A pin delays other clients. So it is used only after they have interfered."""
-        return self.may_pin and bool(self.readings or self.failed_checks)
+        return bool(self.readings or self.failed_checks)
 
     @property
     def takes_keys(self) -> bool:
         return self.holds_keys or self.pins_keys
-
-    @property
-    def marks_reads(self) -> bool:
-        """At cluster version 4, marks have to stand in for pins."""
-        return not self.may_pin and bool(self.readings or self.failed_checks)
 
     def answer(self, reply: bytes | None, error: Failure | None) -> None:
         then, self.then = self.then, None
@@ -153,7 +146,7 @@ class Group:
         older = [new_part(answer.partition, answer.shares) for answer in stopped.objections
                  if answer.verdict == Verdict.YIELDS]
         if self.transactions[0].then is not None and not stopped.failures:
-            yield self.new_round(Step.PIN if self.transactions[0].may_pin else Step.READ, older[:1])
+            yield self.new_round(Step.PIN, older[:1])
 
     def read_expired_again(self) -> Generator[Round, None, bool]:
         """Repeat the reads that expiry has outdated, since no pin can prevent that. Return whether the
@@ -173,18 +166,10 @@ class Group:
     def note_overwritten(self, partitions: list[int]) -> None:
         """Transactions that go on to pin their keys stay together. To take partitions last makes the other
         pins longer, so that is tried only where writes have passed pins, if all those fit into one job."""
-        if self.transactions[0].may_pin:
-            is_worth_it = self.pins and self.in_one_job(partitions) == partitions
-            for transaction in self.transactions if partitions else ():
-                transaction.failed_checks += 1
-                transaction.overwritten = tuple(partitions) if is_worth_it else ()
-            return
-        for transaction in self.using(partitions):
+        is_worth_it = self.pins and self.in_one_job(partitions) == partitions
+        for transaction in self.transactions if partitions else ():
             transaction.failed_checks += 1
-        for partition in partitions:
-            for transaction in self.using([partition]):
-                transaction.is_alone |= bool(transaction.overwritten)
-                transaction.overwritten = tuple(dict.fromkeys((partition, *transaction.overwritten)))
+            transaction.overwritten = tuple(partitions) if is_worth_it else ()
 
     def count_times(self) -> None:
         """Give the statistics and the slow log the times of the commands that have been answered."""

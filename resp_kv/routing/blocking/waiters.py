@@ -193,7 +193,7 @@ class BlockedClients:
             self.is_notifying = False
 
     def receive(self, member: int, kind: str, header: dict[str, int], key: bytes, body: bytes) -> None:
-        """Handle a `Q`, `S` or `P` frame. Raises BadFrame, ValueError."""
+        """Handle a `Q` or `S` frame. Raises BadFrame, ValueError."""
         if not is_sound(key):
             raise BadFrame("a frame's key is no stored key")
         number = header["request"]
@@ -202,8 +202,6 @@ class BlockedClients:
         elif kind == "Q":
             self.queues.receive((member, number), header["status"], key, body, header["hlc"],
                                 header["annotation"])
-        elif kind == "P":                  # from release 0.5.0, until it has heard of cluster version 4
-            return
         elif number in self.groups:
             self.groups[number].notify(key, header["hlc"], header["annotation"], header["actor"])
         else:

@@ -7,8 +7,8 @@ A renewal is a WATCH that carries what was seen before, as a transaction does. I
 then, it is answered like a transaction that does not run.
 
 MOVE and MIGRATE watch the key that they have *copied*. That watch outlasts the expiry of the key and of its
-fields, since the copy expires alike. The original of a MOVE is watched as *moved*, from cluster version 5 on,
-so that its deletion has the event of a MOVE.
+fields, since the copy expires alike. The original of a MOVE is watched as *moved*, so that its deletion has
+the event of a MOVE.
 """
 
 from typing import Any, NamedTuple

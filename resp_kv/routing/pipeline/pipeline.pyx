@@ -734,7 +734,7 @@ cdef class Pipeline:
 cdef bint serves_serial_plainly(Pipeline pipeline, int database) noexcept:
     """Return whether GET and SET at SERIAL need the commit log only where they meet another write."""
     cdef Coordinator coordinator = pipeline.coordinator
-    return database < WHOLE and coordinator.settled.is_required and coordinator.leases.holder.wanted
+    return database < WHOLE and coordinator.leases.holder.wanted
 
 
 cdef inline ReplyBuffer begin_encoding(Pipeline pipeline):

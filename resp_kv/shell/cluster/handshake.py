@@ -10,8 +10,8 @@
     proof  := HMAC-SHA256 under the secret, as 64 hexadecimal digits, over
               role | nonce a | nonce b | the proof before it, if there is one | who it is
     who    := {"cluster", "node", "generation", "clock_ms", "expects", "oldest", "newest", "system_ms",
-              "clock_flags"} as JSON; releases before 0.6.0 leave out the last two. A node whose folder is
-              not raised yet adds "waiting_epoch" (roll_call.py)
+              "clock_flags"} as JSON, without the last two if they are 0. A node whose folder is not raised
+              yet adds "waiting_epoch" (roll_call.py)
 
 So nobody who does not know the secret learns more than a random number and the version of the protocol, and
 of what he says nothing but that version is read. A proof is good for one connection (both nonces are in it),
@@ -55,7 +55,7 @@ PROOF_BYTES = 64
 OPENER, ACCEPTOR = b"opener", b"acceptor"
 CHANNEL_KEY_BYTES = 16
 OPTIONAL_FIELDS = ("system_ms", "clock_flags", "waiting_epoch")    # of an Identity; they are left out if 0
-TWO_WAYS = ("Either run `resp-kv cluster upgrade` on release 0.5.0 and then upgrade node by node, or stop "
+TWO_WAYS = ("Either run `resp-kv cluster upgrade` on release 0.6.0 and then upgrade node by node, or stop "
             "all nodes and start them with the new release (docs/upgrading.md)")
 
 
@@ -172,6 +172,8 @@ class Greeting:
             advice = "Install the new release there" if me.cluster and not me.waiting_epoch else TWO_WAYS
             raise OlderCluster(f"cluster version {OLDEST} is needed, and node {other.node[:8]} runs version "
                                f"{other.oldest}. {advice}", other)
+        if me.waiting_epoch and other.waiting_epoch and me.newest != other.newest:
+            raise Refusal("the two nodes would raise their folders with different releases")
         version, needed = min(me.newest, other.newest), max(me.oldest, other.oldest)
         if version < needed:
             older = me if me.newest < other.newest else other

@@ -8,8 +8,9 @@ nothing in its folder, and only greets the members and the seeds. The first line
     all members wait here too            raise it, and tell them. `cluster-absent-members` are left out
 
 A member waits for as long as its connection stays open, so one that has gone back to the older release does
-not count. Only a node with the newest topology document among them knows all members, and so the others
-leave the last line to it.
+not count. Neither does one that waits with another release, which would raise its folder to another version.
+Only a node with the newest topology document among them knows all members, and so the others leave the last
+line to it.
 
 A node that is no member yet calls each seed (and again in callers.py), and has no folder to raise.
 """

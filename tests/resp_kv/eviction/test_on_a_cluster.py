@@ -1,9 +1,7 @@
 """KV.EVICT on a simulated cluster. The scenario `cache` has the evictors, and the faults."""
 
-import pytest
 
 from resp_kv.routing.across.parts import Step
-from tests.resp_kv.rig import ReplyError
 from tests.resp_kv.routing.across.five_nodes import five_nodes, multi, stop_before
 
 
@@ -33,12 +31,3 @@ def test_a_key_that_a_transaction_holds_is_not_evicted():
         stop.go_on()
         cluster.wait_until(lambda: replies)
         assert cluster.connect(2).call("MGET", "a", "b") == [b"2", b"2"]
-
-
-def test_eviction_waits_for_cluster_version_5():
-    with five_nodes(first_version=4) as cluster:
-        client = cluster.connect(0)
-        client.call("SET", "a", "value")
-        with pytest.raises(ReplyError, match="cluster version 5"):
-            client.call("KV.EVICT", "a", stamp_of(cluster, b"a"))
-        assert client.call("GET", "a") == b"value"

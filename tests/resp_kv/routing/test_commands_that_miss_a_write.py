@@ -1,8 +1,7 @@
 """Commands that look at a key and then write it, beside a plain write that they have missed.
 
 Their replies and the final keys must be those of a serial order, which is found by running each on other
-keys. A DEL goes around a leader only at cluster version 4. Its count is left out, since it comes from a read
-before the write.
+keys.
 """
 
 from contextlib import closing
@@ -11,11 +10,9 @@ from itertools import count
 import pytest
 
 from cluster.atomic import large
-from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.placement.keys import DATABASE_AT, RECEIPTS
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes
 from tests.resp_kv.routing.test_plain_writes_beside_the_log import (
-    SILENT_MS,
     deliver_lost,
     is_for_leader,
     run_at_leader,
@@ -24,6 +21,7 @@ from tests.resp_kv.routing.test_plain_writes_beside_the_log import (
 LARGE, LONG = " ".join(map(str, range(70))), " ".join(map(str, range(80)))
 DUMPED_SET = bytes.fromhex("020101610b000b49540db94df3e4")
 CONTENTS = {b"none": "EXISTS", b"string": "GET", b"set": "SMEMBERS", b"hash": "HGETALL"}
+WRITE = "SET K 50"
 TAGS = count()
 
 
@@ -93,13 +91,7 @@ FEW_CASES = [(["SADD O a"], ["COPY O K"]), ([], ["SADD K a"]),
 
 
 @pytest.fixture
-def write():
-    return "SET K 50"
-
-
-@pytest.fixture
-def nodes(tmp_path, monkeypatch, write):
-    monkeypatch.setattr(FaultyNodes, "cluster_version", OLDEST if write == "DEL K" else NEWEST)
+def nodes(tmp_path, monkeypatch):
     monkeypatch.setattr(large, "COPIED_ITEMS_MAX", 75)     # LONG is copied in steps, and renamed in place
     with closing(FaultyNodes(tmp_path, 4, range(3))) as made:
         yield made
@@ -138,12 +130,12 @@ def comparable(reply):
     return str(reply) if isinstance(reply, Exception) else reply
 
 
-def serial_outcome(nodes, preparation, steps, write, position):
+def serial_outcome(nodes, preparation, steps, position):
     keys, replies = Keys(nodes, preparation), []
     nodes.wait_ms(STEP_MS)
-    for step in [*steps[:position], write, *steps[position:]]:
+    for step in [*steps[:position], WRITE, *steps[position:]]:
         reply = nodes.ask(0, *keys.commands(step))
-        if step is not write:
+        if step is not WRITE:
             replies.append(comparable(reply))
     return replies, keys.contents(0)
 
@@ -154,29 +146,25 @@ def reads_alone(nodes):
     return nodes[0].coordinator.leases.holder.covers_partitions((0,))
 
 
-def begin_write(nodes, asked, keys, write):
-    """Return a plain write once it has been sent to the replicas, and one of those frames is lost. A DEL of
-    an absent key ends at once."""
-    written, key = nodes.begin(asked, *keys.commands(write)), keys.names["K"].encode()
+def begin_write(nodes, asked, keys):
+    """Return the plain write once it has been sent to the replicas, and one of those frames is lost."""
+    written, key = nodes.begin(asked, *keys.commands(WRITE)), keys.names["K"].encode()
     nodes.wait_ms(STEP_MS)
     nodes.wait_until(lambda: written.is_done() or any(
         frame[8:9] == b"W" and key in frame for *_, frame in nodes.lost))
     return written
 
 
-def raced_outcome(nodes, preparation, steps, write, asked, then):
+def raced_outcome(nodes, preparation, steps, asked, then):
     """The other replicas store the write, and the leader runs the steps without it."""
     nodes.wait_until(lambda: reads_alone(nodes))
     keys, replies = Keys(nodes, preparation), []
     nodes.lose_frames(is_for_leader)
-    if write == "DEL K":               # it is not hedged, so it has to go around a leader that seems silent
-        nodes.begin(asked, "SET probe 1")
-        nodes.wait_ms(SILENT_MS)
-    written = begin_write(nodes, asked, keys, write)
+    written = begin_write(nodes, asked, keys)
     for step in steps:
         replies.append(comparable(nodes.finish(run_at_leader(nodes, *keys.commands(step)))))
     then(nodes)
-    assert nodes.finish(written) in (b"OK", 0, 1)
+    assert nodes.finish(written) == b"OK"
     return replies, keys.contents(asked)
 
 
@@ -190,27 +178,25 @@ def lose_leader(nodes):
     nodes.split([1, 2, 3])
 
 
-def is_explained(nodes, case, write, asked, then):
-    outcome = raced_outcome(nodes, *case, write, asked, then)
+def is_explained(nodes, case, asked, then):
+    outcome = raced_outcome(nodes, *case, asked, then)
     nodes.heal()
     last = len(case[1])
-    write_last = serial_outcome(nodes, *case, write, last)
+    write_last = serial_outcome(nodes, *case, last)
     assert outcome[0] == write_last[0], f"{case} did not miss the write"
     return outcome == write_last or any(
-        outcome == serial_outcome(nodes, *case, write, position) for position in range(last))
+        outcome == serial_outcome(nodes, *case, position) for position in range(last))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("write, asked", [("SET K 50", 1), ("DEL K", 3)])
-def test_a_serial_order_explains_the_outcome(nodes, write, asked):
-    assert [case for case in CASES if not is_explained(nodes, case, write, asked, reach_leader)] == []
+def test_a_serial_order_explains_the_outcome(nodes):
+    assert [case for case in CASES if not is_explained(nodes, case, 1, reach_leader)] == []
 
 
-@pytest.mark.parametrize("write, asked", [("SET K 50", 3), ("DEL K", 1)])
 @pytest.mark.parametrize("case", [
     pytest.param(case, marks=() if case in FEW_CASES else pytest.mark.long) for case in CASES])
-def test_it_does_so_if_the_leader_fails_before_it_hears_of_the_write(nodes, case, write, asked):
-    assert is_explained(nodes, case, write, asked, lose_leader)
+def test_it_does_so_if_the_leader_fails_before_it_hears_of_the_write(nodes, case):
+    assert is_explained(nodes, case, 3, lose_leader)
 
 
 @pytest.mark.parametrize("steps", [
@@ -220,12 +206,12 @@ def test_a_set_that_was_seen_takes_effect_once_although_it_arrives_again(nodes, 
     nodes.wait_until(lambda: reads_alone(nodes))
     keys = Keys(nodes, ["SET K 1"])
     nodes.lose_frames(lambda frame: frame.kind == "O" or (frame.kind == "W" and frame.source == 3))
-    written = begin_write(nodes, 3, keys, "SET K 50")
+    written = begin_write(nodes, 3, keys)
     replies = [nodes.finish(run_at_leader(nodes, *keys.commands(step))) for step in steps]
     nodes.lose_frames()
     nodes.deliver_late([sent for sent in nodes.lost if sent[0] == 3])
     assert nodes.finish(written) == b"OK"
-    assert (replies, keys.contents(0)) == serial_outcome(nodes, ["SET K 1"], steps, "SET K 50", 0)
+    assert (replies, keys.contents(0)) == serial_outcome(nodes, ["SET K 1"], steps, 0)
 
 
 @pytest.mark.parametrize("step, count", [

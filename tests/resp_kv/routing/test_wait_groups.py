@@ -72,7 +72,7 @@ def test_a_command_that_skips_its_pop_sees_what_was_written_before(nodes, monkey
     idle_workers(nodes, 1, keys, timeout=1)
     nodes.pass_ms(1000)
     slow, receive = [], nodes[1].blocked.receive   # notifications are slower than the command
-    for letter in "QSP":
+    for letter in "QS":
         monkeypatch.setitem(nodes[1].member.handlers, letter, lambda *frame: slow.append(frame))
     assert len(nodes.clients[0].pipeline(*writes)) == len(writes)
     late = block(nodes, 1, "BRPOP", *keys, 0)

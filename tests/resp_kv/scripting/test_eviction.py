@@ -168,11 +168,12 @@ def test_all_nodes_know_which_scripts_are_loaded(nodes, few_scripts):
             nodes.connect(0, 2)
 
 
-def test_the_scripts_of_an_older_node_evict_no_others(rig, few_scripts):
-    rig.run("SCRIPT", "LOAD", INCR)
+def test_a_script_of_unknown_origin_is_kept_like_a_loaded_one(rig, few_scripts):
+    rig.run("EVAL", "return 0", 0)
+    rig.node.shelf.heard(b"s", INCR)
     for number in range(10):
-        rig.node.shelf.heard(b"s", b"return %d" % number)
-    assert rig.run("EVALSHA", SHA, 1, "n") == 1 and len(rig.node.shelf.scripts) == 5
+        rig.run("EVAL", f"return {number}", 0)
+    assert rig.run("EVALSHA", SHA, 1, "n") == 1
 
 
 def test_the_garbage_of_a_script_is_not_in_the_way_of_the_next(rig, little_memory):

@@ -33,7 +33,7 @@ class Crowd:
         """Several SETs fall into the time between any two steps."""
         world, options = self.world, self.options
         self.is_writing = any(one.end_us is None and one.connection for one in self.padded) and (
-            options.demands_end or len(self.sets) < SETS_MAX)
+            not options.is_stormy or len(self.sets) < SETS_MAX)
         if not self.is_writing:
             return
         machine = world.machines[world.draw_node(self.random)]

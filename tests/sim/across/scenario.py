@@ -25,7 +25,6 @@ same reason, keys expire only where clocks agree, and nothing is flushed while a
 
 from dataclasses import dataclass, fields
 
-from cluster.placement.cluster_version import PINS
 from tests.sim.across.rounds import StepAmbush
 from tests.sim.across.workload import MIXES
 from tests.sim.changes import draw_changes
@@ -62,11 +61,6 @@ class AcrossOptions(Options):
     @property
     def is_stormy(self):
         return self.weather == "storm"
-
-    @property
-    def demands_end(self):
-        """Beside nodes that know no pins, a large transaction may starve, and others behind it."""
-        return not self.is_stormy and (not self.crowd or self.first_version >= PINS)
 
     def __str__(self):
         return (f"{Options.__str__(self)}, layout {self.layout}, {self.mix}, {self.families}, "

@@ -19,8 +19,6 @@ class Step(Operation):
 
     watched: tuple = ()                    # (number of the WATCH, key)
     is_partly_watched: bool = False        # a key of another family may be the reason for its nil
-    spared: tuple = ()                     # the watches that its writes do not break
-    is_across: bool = False
 
     def __post_init__(self):
         super().__post_init__()
@@ -36,10 +34,6 @@ class Step(Operation):
     def is_aborted(self):
         return bool(self.watched) and self.result == OK and self.reply is None
 
-    @property
-    def is_plain_read(self):
-        return self.form is Form.COMMAND and not self.writes and not self.is_watch
-
     def run_on(self, database):
         words = self.commands[0] if self.commands else ()
         if self.form is Form.TIME:
@@ -47,10 +41,7 @@ class Step(Operation):
         for key, entry in database.entries.items():
             if entry.deadline_ms and BITS[key] & self.reads and passed_us(entry.deadline_ms) < self.start_us:
                 return f"only when {key} has expired"
-        spared = {name: database.watches[name] for name in self.spared if name in database.watches}
-        reply = self.run_alone(database, words) if self.form is Form.COMMAND else self.run_together(database)
-        database.watches.update(spared)
-        return reply
+        return self.run_alone(database, words) if self.form is Form.COMMAND else self.run_together(database)
 
     def run_alone(self, database, words):
         if self.is_watch:
@@ -104,7 +95,7 @@ def steps_of(request):
         commands, reply = map(list, zip(*by_key(commands, reply)))
     elif watched and request.result == OK and reply is None:
         commands = []
-    return [step(commands, reply, watched=watched, is_across=request.is_across)]
+    return [step(commands, reply, watched=watched)]
 
 
 def watches_of(watch, transaction):

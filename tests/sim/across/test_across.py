@@ -29,7 +29,7 @@ def test_so_is_one_with_transactions_that_are_read_under_leases(search, is_storm
 @pytest.mark.slow
 @pytest.mark.parametrize("layout", ["calm", "distant"])
 def test_large_transactions_end_beside_steady_writes(search, layout):
-    search.reach(lambda seed: options if (options := across(seed, layout, crowd=100)).demands_end else None,
+    search.reach(lambda seed: None if (options := across(seed, layout, crowd=100)).is_stormy else options,
                  calls(Pins, "add", lambda *_: True))
 
 
@@ -99,7 +99,7 @@ def test_a_distant_transaction_keeps_waiting_behind_one_that_waits_itself():
 
 @pytest.mark.slow
 def test_a_distant_transaction_keeps_waiting_behind_one_long_attempt(search):
-    search.reach(lambda seed: options if (options := across(seed, "distant", crowd=0)).demands_end else None,
+    search.reach(lambda seed: None if (options := across(seed, "distant", crowd=0)).is_stormy else options,
                  calls(Scheduler, "waits_at_a_distance", lambda *_: True), first=606)
 
 

@@ -1,11 +1,8 @@
 """The checker of the scenario `across` on short histories, each beside a twin with the opposite verdict."""
 
-from functools import partial
-
 import pytest
 
 from tests.sim.across.checker import all_steps, check_history, check_steps
-from tests.sim.across.legacy import check_legacy_history
 from tests.sim.across.request import Request
 from tests.sim.across.waivers import without_unlogged_reads
 from tests.sim.clock import EPOCH_MS
@@ -37,9 +34,6 @@ def has_order(*lines, is_pipeline=False, check=check_history):
         assert anomaly.what.startswith("no order explains")
         return False
     return True
-
-
-has_legacy_order = partial(has_order, check=check_legacy_history)
 
 
 @pytest.mark.parametrize("outcome, possible", [
@@ -74,20 +68,19 @@ def test_write_skew_has_no_order():
     assert not has_order(first, (0, 9, "MULTI GET k0; SET n0 2", [None, "OK"]))
 
 
-def test_a_set_is_shown_twice_only_at_version_4_by_plain_reads_while_it_is_under_way():
+def test_a_set_is_not_shown_twice():
     rest = (4, 5, "SET s0 v2", "OK"), (10, 11, "GET s0", "v1")
+    assert has_order((0, 9, "SET s0 v1", "OK"), *rest)
     assert not has_order((0, 9, "SET s0 v1", "OK"), (1, 2, "GET s0", "v1"), *rest)
-    assert has_legacy_order((0, 9, "SET s0 v1", "OK"), (1, 2, "GET s0", "v1"), *rest)
-    assert not has_legacy_order((0, 3, "SET s0 v1", "OK"), (1, 2, "GET s0", "v1"), *rest)
-    assert not has_legacy_order((0, 9, "SET s0 v1", "OK"), (1, 2, "MULTI GET s0", ["v1"]), *rest)
+    assert not has_order((0, 3, "SET s0 v1", "OK"), (1, 2, "GET s0", "v1"), *rest)
+    assert not has_order((0, 9, "SET s0 v1", "OK"), (1, 2, "MULTI GET s0", ["v1"]), *rest)
 
 
-def test_a_plain_read_goes_back_only_at_version_4_behind_a_write_of_one_slot_that_is_under_way():
+def test_a_plain_read_does_not_go_back_behind_a_write_that_is_under_way():
     reads = (1, 2, "GET s0", "v1"), (4, 5, "GET s0", None)
     assert not has_order((0, 9, "APPEND s0 v1", 2), *reads)
-    assert has_legacy_order((0, 9, "APPEND s0 v1", 2), *reads)
-    assert not has_legacy_order((0, 3, "APPEND s0 v1", 2), *reads)
-    assert not has_legacy_order((0, 9, BOTH, DONE), *reads)
+    assert not has_order((0, 3, "APPEND s0 v1", 2), *reads)
+    assert not has_order((0, 9, BOTH, DONE), *reads)
 
 
 @pytest.mark.parametrize("between, is_changed", [
@@ -116,12 +109,11 @@ def test_a_held_key_expires_neither_early_nor_late():
     assert not has_order(*history, (15, 16, "GET s0", "v1"))
 
 
-def test_only_a_plain_read_at_version_4_finds_a_key_expired_that_is_being_renewed():
+def test_no_read_finds_a_key_expired_that_is_being_renewed():
     history = (0, 1, f"SET s0 v1 PXAT {DEADLINE}", "OK"), (9, 20, "PERSIST s0", 1)
     assert not has_order(*history, (15, 16, "GET s0", None))
-    assert has_legacy_order(*history, (15, 16, "GET s0", None))
-    assert not has_legacy_order(*history, (15, 16, "MULTI GET s0", [None]))
-    assert not has_legacy_order(*history, (21, 22, "GET s0", None))
+    assert not has_order(*history, (15, 16, "MULTI GET s0", [None]))
+    assert not has_order(*history, (21, 22, "GET s0", None))
 
 
 def test_a_pipeline_keeps_its_order_for_a_key():
@@ -136,11 +128,10 @@ def test_a_transaction_sees_all_its_keys_at_one_time():
         assert has_order(*history, (5, 15, "MULTI GET s0; GET n0", shown)) == (shown[0] == shown[1])
 
 
-def test_two_deletes_count_one_value_only_at_version_4():
+def test_two_deletes_do_not_count_one_value():
     history = (0, 1, "SET s0 v1", "OK"), (2, 9, "DEL s0", 1)
     assert has_order(*history, (2, 9, "DEL s0", 0))
     assert not has_order(*history, (2, 9, "DEL s0", 1))
-    assert has_legacy_order(*history, (2, 9, "DEL s0", 1))
 
 
 @pytest.mark.parametrize(("are_full", "outcome", "shown", "expected"), [

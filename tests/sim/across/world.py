@@ -8,7 +8,6 @@ from tests.sim.across.canaries import CANARIES
 from tests.sim.across.checker import check_history
 from tests.sim.across.client import Call, Client
 from tests.sim.across.crowd import Crowd
-from tests.sim.across.legacy import check_legacy_history
 from tests.sim.across.remains import remains_in
 from tests.sim.across.rounds import Rounds
 from tests.sim.across.waivers import Waivers
@@ -120,15 +119,14 @@ class AcrossWorld(CallWorld):
         self.check_order([one for one in self.operations if one.reads and (
             one.result == OK or not one.is_across or one.connection in self.leaders.proposed)])
         self.leaders.check_outcomes()
-        if self.options.demands_end:
+        if not self.options.is_stormy:
             self.check_unnoticed([one for one in self.operations if one.node not in self.victims])
 
     def check_order(self, requests):
-        check = check_history if self.options.orders_plain_commands else check_legacy_history
         try:
-            check(requests)
+            check_history(requests)
         except Anomaly:
-            if not (self.options.orders_plain_commands and self.waivers.apply()):
+            if not self.waivers.apply():
                 raise
             self.waivers.check_rest(requests)
 

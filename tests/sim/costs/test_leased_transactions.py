@@ -91,9 +91,8 @@ def test_a_higher_level_asks_the_leaders(level):
         assert not is_read_alone(client, LOOK, SEEN)
 
 
-@pytest.mark.parametrize("changes", [{"first_version": 4}, {"lease_reads": False}], ids=str)
-def test_so_does_a_cluster_whose_plain_reads_are_not_linearizable(changes):
-    with reading(**changes) as (_, (client, *_)):
+def test_so_does_a_cluster_whose_plain_reads_are_not_linearizable():
+    with reading(lease_reads=False) as (_, (client, *_)):
         assert not is_read_alone(client, LOOK, SEEN)
 
 

@@ -205,7 +205,6 @@ def test_reading_may_outlast_all_time_outs(monkeypatch):
 
 
 def test_replicas_that_do_not_compare_are_read_one_by_one(monkeypatch):
-    """Those of release 0.5.0 answer with the version of the first key."""
     class PlainAnswer:
         def __init__(self, grantor, replica, member, link, question, body):
             self.answer = link, frame_of("V", request=question["request"], since=question["since"],

@@ -1,24 +1,26 @@
-"""What settled reads add to the frames and the pauses of cluster version 4."""
+"""What settled reads add to the frames and the pauses. Those without them were counted in release 0.6.0, at
+cluster version 4."""
 
 import random
 from collections import Counter
 
 import pytest
 
-from cluster.placement.cluster_version import NEWEST, OLDEST
 from tests.sim.costs.cluster import simulated
 
 pytestmark = pytest.mark.slow
 KEYS = 200
+UNSETTLED_FRAMES = {"aaa": {"GET": 0.0194, "SET": 4.032}, "aaaaa": {"GET": 0.799, "SET": 4.843}}
+UNSETTLED_PAUSES_MS = 413, 327     # by the rank of the replica that is killed
 OF_LEASES = "lrg"                  # they go by the clock, and a period more or less would outweigh all reads
 
 
-def frames_a_command(dcs, version, name, level="QUORUM"):
+def frames_a_command(dcs, name, level="QUORUM"):
     """Four clients at each node use keys that were written a moment ago."""
     def commands(client):
         return [(name, f"k{chances[client].randrange(KEYS)}", *["v"] * (name == "SET"))]
 
-    with simulated(dcs, replication=3, first_version=version, sharing=True,
+    with simulated(dcs, replication=3, sharing=True,
                    settings={"read-consistency": level, "write-consistency": level}) as cluster:
         clients = [cluster.connect(node) for node in range(len(dcs)) for _ in range(4)]
         chances = {client: random.Random(client.number) for client in clients}
@@ -32,12 +34,12 @@ def frames_a_command(dcs, version, name, level="QUORUM"):
 @pytest.mark.parametrize("dcs", ["aaa", pytest.param("aaaaa", marks=pytest.mark.long)])
 @pytest.mark.parametrize("name, ratio_max", [("GET", 1.03), ("SET", 1.1)])
 def test_frames(dcs, name, ratio_max):
-    frames = frames_a_command(dcs, NEWEST, name)
-    assert frames <= ratio_max * frames_a_command(dcs, OLDEST, name)
-    assert frames_a_command(dcs, NEWEST, name, "SERIAL") <= 1.6 * frames
+    frames = frames_a_command(dcs, name)
+    assert frames <= ratio_max * UNSETTLED_FRAMES[dcs][name]
+    assert frames_a_command(dcs, name, "SERIAL") <= 1.6 * frames
 
 
-def longest_waits_ms(version, rank):
+def longest_waits_ms(rank):
     """Return {command: its longest wait at the other nodes}, while the replica of a rank is killed."""
     def send(client, name):
         def answered(reply, began_us=cluster.loop.now_us):
@@ -52,7 +54,7 @@ def longest_waits_ms(version, rank):
             client.ask([(name, *words)], answered)
 
     chance, longest = random.Random(1), Counter()
-    with simulated("aaa", first_version=version, sharing=True) as cluster:
+    with simulated("aaa", sharing=True) as cluster:
         for node in range(3):
             for name in "GET", "GET", "SET", "INCR":
                 send(cluster.connect(node), name)
@@ -65,5 +67,4 @@ def longest_waits_ms(version, rank):
 @pytest.mark.parametrize("rank", [0, 1])
 def test_the_pause_at_a_failure_grows_by_less_than_a_tenth_of_a_second(rank):
     """A GET of a key that is being written waits with that write."""
-    before, after = longest_waits_ms(OLDEST, rank), longest_waits_ms(NEWEST, rank)
-    assert max(after.values()) < max(before.values()) + 100
+    assert max(longest_waits_ms(rank).values()) < UNSETTLED_PAUSES_MS[rank] + 100

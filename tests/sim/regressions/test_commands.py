@@ -10,7 +10,6 @@ from cluster.bus.wire import STRICT
 from cluster.commits.election import Election
 from cluster.commits.full_disks import FullDisks
 from cluster.errors import DamagedStore
-from cluster.placement.cluster_version import OLDEST
 from cluster.quorum import outcome
 from cluster.quorum.levels import QUORUM
 from cluster.repair.format import FETCH
@@ -164,11 +163,6 @@ def test_a_hash_with_a_counter_keeps_its_fields_when_it_becomes_large(search, fi
 def test_a_pipeline_that_goes_again_one_by_one_does_not_time_out_once_for_each_command(search):
     search.reach(lambda seed: replace(options_of_seed("elements", seed), markers=True),
                  marks("the rest of a divided batch is refused"), 866001596)
-
-
-def test_a_read_waits_for_a_writer_without_a_copy_whose_write_its_own_replica_turns_down(search):
-    search.reach(lambda seed: replace(options_of_seed("hedged", seed), markers=True, first_version=OLDEST),
-                 marks("a read has found a write that its own replica turns down"), 866001759)
 
 
 def test_a_set_keeps_its_stamp_though_replicas_turn_it_down_before_the_lease_holder_is_heard(search):

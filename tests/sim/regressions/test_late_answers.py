@@ -4,10 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from cluster.bus.deadline import new_deadline
 from cluster.placement.cluster_version import NEWEST, OLDEST
-from cluster.quorum.levels import QUORUM
-from tests.cluster.nodes import Asked
 from tests.sim.costs.cluster import simulated
 from tests.sim.costs.test_shared_reads import connect
 from tests.sim.distance import make_distant
@@ -15,7 +12,6 @@ from tests.sim.named import SCENARIOS
 from tests.sim.rot import mix_in
 from tests.sim.run import failure_of, options_of_seed
 from tests.sim.search import marks
-from tests.sim.test_unfinished_writes import run, stuck_write
 
 pytestmark = pytest.mark.slow
 
@@ -49,16 +45,3 @@ def test_the_shared_read_of_a_later_command_does_not_outlast_the_deadline():
             client.ask([("INCR", "k")], then)
             cluster.wait_ms(pause_ms)
         assert "TIMEOUT" in str(replies)
-
-
-def test_the_wait_for_an_unfinished_write_does_not_outlast_the_deadline():
-    def script(world):
-        node, asked = world.machines[2].node, Asked()
-        asked.deadline = new_deadline(node.coordinator.roster, 2000)
-        world.wait_ms(7200)
-        write = stuck_write(world, 2)
-        node.deliver(node.coordinator.read, write.key.stored, QUORUM, 5000, asked)
-        world.wait_ms(500)
-        assert asked.done and "a write of the key" in asked.text
-
-    run(script, write_ms=2000)

@@ -3,9 +3,7 @@
 import pytest
 
 from cluster.errors import WriteRefused
-from cluster.placement.cluster_version import NEWEST
 from cluster.standing.handover import DISK_FAILED
-from resp_kv.routing.across import scheduler, transaction
 from resp_kv.routing.across.parts import Step
 from tests.resp_kv.rig import ReplyError
 from tests.resp_kv.routing.across.between_steps import (
@@ -18,7 +16,7 @@ from tests.resp_kv.routing.across.between_steps import (
     outcome,
     prepare,
 )
-from tests.resp_kv.routing.across.five_nodes import begin, five_nodes, multi, stop_before, stopping
+from tests.resp_kv.routing.across.five_nodes import begin, five_nodes, multi, stop_before
 
 FAILED = "MISCONF writes are refused: writing the log failed. Reads go on"
 
@@ -85,18 +83,6 @@ def test_a_read_without_a_leader_does_not_pass_a_mark(cluster):
         depose_leader(cluster, key)
     with pytest.raises(ReplyError, match=r"^TIMEOUT"):
         cluster.connect(1).pipeline(*LOOK)
-
-
-def test_a_reading_that_cannot_hold_its_keys_reads_again(cluster, monkeypatch):
-    monkeypatch.setattr(transaction, "READINGS_MAX", 1)
-    monkeypatch.setattr(scheduler, "PINS", NEWEST + 1)
-    stop, replies = stop_before(cluster, Step.VALIDATE, prepare(cluster), LOOK)
-    cluster.connect(1).call("INCRBY", "a", 0)
-    depose_leader(cluster, "c")
-    with stopping(Step.HOLD) as hold:
-        stop.go_on()
-        cluster.wait_until(lambda: hold.then)
-    assert outcome(cluster, hold, replies) == BEFORE
 
 
 @pytest.mark.parametrize("step", [Step.DECIDE, Step.COMMIT])

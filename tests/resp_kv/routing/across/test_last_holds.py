@@ -6,7 +6,7 @@ from resp_kv.routing.across.attempt import FAILED_CHECKS_MAX, Attempt
 from tests.resp_kv.routing.across.five_nodes import Stop, begin, five_nodes, multi
 
 
-def attempts_beside_sets(monkeypatch, commands, version):
+def attempts_beside_sets(monkeypatch, commands):
     """Return how many attempts a transaction takes if the key `a` is overwritten before each check."""
     def check_later(attempt):
         stops.append(stop := Stop())
@@ -15,7 +15,7 @@ def attempts_beside_sets(monkeypatch, commands, version):
 
     stops, check = [], Attempt.check
     monkeypatch.setattr(Attempt, "check", check_later)
-    with five_nodes(first_version=version) as cluster:
+    with five_nodes() as cluster:
         node, other = cluster.machines[0].node, cluster.connect(1)
         replies = begin(cluster.connect(0), multi(*commands))
         cluster.wait_until(lambda: stops)
@@ -28,13 +28,11 @@ def attempts_beside_sets(monkeypatch, commands, version):
 
 
 @pytest.mark.parametrize("commands, attempts", [
-    (["INCR a", "INCR b"], 2),
-    (["GET a", "GET {a}2", "INCR b"], 2),
+    (["INCR a", "INCR b"], 3),
+    (["GET a", "GET {a}2", "INCR b"], 3),
     (["INCR a", "INCR {a}2", "INCR b"], FAILED_CHECKS_MAX + 1),
     (["INCR a", "INCR e"], FAILED_CHECKS_MAX + 1),         # two slots of one partition
 ])
-@pytest.mark.parametrize("version", [4, 5])
-def test_a_written_key_beside_an_overwritten_one_is_checked_until_it_starves(monkeypatch, commands, attempts,
-                                                                             version):
-    """From version 5 on, the second attempt tries pins alone."""
-    assert attempts_beside_sets(monkeypatch, commands, version) == max(attempts, 3 if version == 5 else 0)
+def test_a_written_key_beside_an_overwritten_one_is_checked_until_it_starves(monkeypatch, commands, attempts):
+    """The second attempt tries pins alone."""
+    assert attempts_beside_sets(monkeypatch, commands) == attempts

@@ -231,15 +231,6 @@ def test_a_reader_with_pins_stores_nothing(pinning):
         assert read - before <= stored_bytes(cluster) - read + 500
 
 
-def test_nothing_is_pinned_beside_nodes_of_the_release_before():
-    with five_nodes(first_version=4) as cluster:
-        stop, _ = stop_before(cluster, Step.CHECK, cluster.connect(0), multi("GET a", "INCR b"))
-        cluster.connect(1).call("MSET", "a", 1, "b", 1)
-        stop.go_on()
-        cluster.wait_until(lambda: total(cluster, "pinned_keys") or not cluster.calls[0].awaited)
-        assert (total(cluster, "attempts"), total(cluster, "pinned_keys")) == (2, 0)
-
-
 def test_a_changed_watch_is_found_before_any_key_is_marked():
     with five_nodes() as cluster:
         client = cluster.connect(0)

@@ -2,11 +2,9 @@
 
 import pytest
 
-from cluster.placement.cluster_version import NEWEST
 from cluster.placement.keys import stored_key
-from resp_kv.routing.across import scheduler
 from resp_kv.routing.across.parts import Step
-from tests.resp_kv.routing.across.five_nodes import begin, five_nodes, multi, stop_before, stopping
+from tests.resp_kv.routing.across.five_nodes import begin, five_nodes, multi, stop_before
 
 pytestmark = pytest.mark.usefixtures("both_reads")
 
@@ -108,23 +106,6 @@ def test_keys_with_one_deadline_expire_together(cluster, is_watched):
     stop, replies = stop_before(cluster, Step.HOLD, client, multi("GET a", "GET b", "INCR c"))
     cluster.wait_ms(200)
     assert finish(cluster, stop, replies) == (None if is_watched else [None, None, 1])
-
-
-def test_a_key_that_expires_between_the_holds_and_is_then_overwritten(cluster, monkeypatch):
-    monkeypatch.setattr(scheduler, "PINS", NEWEST + 1)
-    client, other = cluster.connect(0), cluster.connect(1)
-    client.call("PEXPIRE", "a", 100)
-    check, replies = stop_before(cluster, Step.CHECK, client, multi("INCR b", "INCR a", "INCR c"))
-    other.call("SET", "c", 5)              # so the next attempt holds it last
-    for step in (Step.HOLD, Step.HOLD, Step.COMMIT):
-        with stopping(step) as stop:
-            cluster.wait_ms(200 if step == Step.COMMIT else 0)
-            check.go_on()
-            cluster.wait_until(lambda stop=stop: stop.then)
-        check = stop
-    other.call("SET", "a", 100)
-    assert finish(cluster, stop, replies) == [11, 1, 6]
-    assert other.call("GET", "a") == b"100"
 
 
 def test_clients_at_all_nodes_share_a_key(cluster):

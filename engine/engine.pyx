@@ -221,6 +221,11 @@ cdef class Engine:
     cpdef bint dirty(self) noexcept:
         return self.log.dirty()
 
+    @property
+    def written_sequence(self):
+        """The number of the last write that was committed or recovered."""
+        return self.frame_sequence - 1
+
     cpdef int commit(self) except -1:
         """Writes what is pending, without fsync. DiskFull: it stays pending, and the next commit
         tries again. What lookups have lent until now may go: call it once per turn of the loop."""
@@ -629,7 +634,8 @@ cdef class Engine:
             log.fresh = False
         files = [log.file for log in logs]
         folder = None if all([log.was_prepared for log in fresh]) else self.folder
-        return Sync(files, self.written_position, folder, self.workplace.note_synced if fresh else None)
+        return Sync(files, self.written_position, self.written_sequence, folder,
+                    self.workplace.note_synced if fresh else None)
 
     def finish_sync(self, sync):
         """Takes the result of sync.run(). A failure poisons the engine."""

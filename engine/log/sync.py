@@ -13,14 +13,16 @@ note, so an owner with threads does not wait for it (`Workplace.run_soon`).
 
 
 class Sync:
-    """Covers the log up to `position`. run() never raises: finish_sync looks at `error`. `folder` is
-    given when a name is not durable yet, and `note(position)` when one of the files is new."""
+    """Covers the log up to `position`, and so the writes up to `sequence`. run() never raises: finish_sync
+    looks at `error`. `folder` is given when a name is not durable yet, and `note(position)` when one of the
+    files is new."""
 
-    __slots__ = ("error", "files", "folder", "note", "position", "ran")
+    __slots__ = ("error", "files", "folder", "note", "position", "ran", "sequence")
 
-    def __init__(self, files, position, folder=None, note=None):
+    def __init__(self, files, position, sequence, folder=None, note=None):
         self.files = files
         self.position = position
+        self.sequence = sequence
         self.folder = folder
         self.note = note
         self.error = None

@@ -232,6 +232,7 @@ class Server:
         self.engine_options = engine_options(self.config, total_bytes(self.directory))
         options = within_bound(self.engine_options, self.config.eviction_bytes)
         self.engine = Engine.open(self.directory, options, disk=disk)
+        recovered_sequence = self.engine.written_sequence
         for report in self.engine.reports:
             log.warning("%s", report)
         folder = os.stat(self.directory)
@@ -295,7 +296,7 @@ class Server:
             from resp_kv.shell.cluster.cluster_shell import ClusterShell  # it takes memory
 
             self.cluster = ClusterShell(self, store, shared)
-            self.cluster.open()
+            self.cluster.open(recovered_sequence)
         parts = {} if self.cluster is None else self.cluster.cluster_node.repairer.parts
         self.summaries = Summaries(store, parts, self.census.now_ms)
         self.summaries.load()
@@ -492,6 +493,8 @@ class Server:
         while self.node.is_holding_clients or (
                 self.cluster is not None and self.cluster.cluster_node.document is not None
                 and not self.clock.agreed and self.loop.time() < end_s):
+            if self.cluster is not None and self.cluster.rollback.inquiry.ends_soon:
+                end_s = self.loop.time() + KNOWN_S_MAX
             await asyncio.sleep(KNOWN_LOOK_S)
         self.node.missing_users.report()
         for door in self.doors:

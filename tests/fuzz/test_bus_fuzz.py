@@ -7,6 +7,7 @@ case and bytes.
 
 import os
 import random
+from types import SimpleNamespace
 
 import pytest
 
@@ -145,6 +146,7 @@ class Shell:
 
     cluster_id, node_id, generation = "", "0" * 40, 1
     oldest_version = 1
+    rollback = SimpleNamespace(runs=SimpleNamespace(run=1), inquiry=SimpleNamespace(is_open=False))
 
     def clock_report(self):
         return ClockReport(1_700_000_000_000)

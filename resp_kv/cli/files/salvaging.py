@@ -12,6 +12,7 @@ from engine.rescue.salvage import Loss
 from resp_kv.member.users.saved import FILE as USERS_FILE
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 from resp_kv.shell.identity import Identity, IdentityError
+from resp_kv.shell.rollback.runs import forget_runs
 from resp_kv.shell.storage.own_files import SALVAGED, SMALL_FILES, SUPERBLOCK_FILE, UNSYNCED_FILE
 from resp_kv.shell.storage.roots import delete_roots
 
@@ -54,3 +55,5 @@ def begin_history(folder: Path) -> None:
     identity.history = secrets.token_hex(8)
     is_member = (folder / DOCUMENT_FILE).exists()
     identity.adopt(identity.node_id if is_member else secrets.token_hex(20), identity.generation)
+    if is_member:
+        forget_runs(str(folder), identity.generation)

@@ -9,18 +9,20 @@ connection to it whose handshake is done.
 """
 
 import asyncio
+import contextlib
 import logging
 import os
 import random
 from pathlib import Path
 
 from cluster.bus.wire import BadFrame
+from cluster.errors import StoreError
 from cluster.leases.limit import FILE as LEASE_LIMIT_FILE
 from cluster.members.clock_jumps import FILE as CLOCK_STEP_FILE
 from cluster.members.detector import period_of
 from cluster.members.founding import Settings
 from cluster.members.gossip_format import BadGossip
-from cluster.members.membership import Events
+from cluster.members.membership import GENERATION_LEAP, Events
 from cluster.members.membership import Options as GossipOptions
 from cluster.node import ClusterNode, Options
 from cluster.placement.cluster_version import NEWEST, OLDEST
@@ -28,6 +30,7 @@ from cluster.placement.databases import numbers_of, shown, whole_in
 from cluster.placement.document import DOCUMENT_FILE, Member, from_json
 from cluster.quorum import levels
 from cluster.repair.anti_entropy import Options as RepairOptions
+from cluster.repair.watermarks import note_lost_disk
 from cluster.timing import timers
 from cluster.topology.format import decode_answer
 from cluster.topology.news import news
@@ -55,6 +58,7 @@ from resp_kv.shell.durable_file import read_file
 from resp_kv.shell.expiry.markers import MarkerFilter
 from resp_kv.shell.folder_version import promised_version
 from resp_kv.shell.preflight import cannot_listen
+from resp_kv.shell.rollback.guard import RollbackGuard
 from resp_kv.shell.shipping.carrier import ShellCarrier
 from resp_kv.shell.sizing.cgroups import cpu_quota
 from resp_kv.shell.sockets.link import Link
@@ -92,8 +96,9 @@ class ClusterShell(Events):
 
     # -- start and stop -----------------------------------------------------------------------
 
-    def open(self):
-        """Become a member again, or begin to found. Raises OSError, DocumentError."""
+    def open(self, recovered_sequence):
+        """Become a member again, or begin to found. `recovered_sequence` is the engine's before the first
+        write of this process. Raises OSError, DocumentError."""
         config, votes = self.config, self.stored_votes()       # (may rename the disk)
         self.unsynced = UnsyncedFile(self.server)
         self.holdings = Holdings(self.environment.keeper)
@@ -111,6 +116,8 @@ class ClusterShell(Events):
         self.driver.timekeeper = self.cluster_node.timekeeper
         self.driver.after_jump = self.cluster_node.clock_jumps.note_jump
         self.membership, self.coordinator = self.cluster_node.membership, self.cluster_node.coordinator
+        self.rollback = RollbackGuard(self, recovered_sequence)
+        self.server.background.on_synced = self.rollback.advance
         self.disk_judge = self.cluster_node.standings.disk_judge
         self.disk_judge.disk = self.server.disk_health
         self.server.disk_health.verdict = lambda: self.disk_judge.cause
@@ -181,6 +188,7 @@ class ClusterShell(Events):
         self.driver.campaigns = None
         self.carrier.stop()
         self.environment.walker.stop()
+        self.rollback.heard.stop()
         self.environment.keeper.stop()
 
     def start(self, work):
@@ -233,6 +241,7 @@ class ClusterShell(Events):
     def tick(self):
         driver = self.driver
         driver.begin_outside()
+        self.rollback.tick()
         self.cluster_node.tick()
         now_ms = self.environment.monotonic_ms
         if now_ms >= self.peers_ms:
@@ -363,6 +372,7 @@ class ClusterShell(Events):
                     generation)
         self.server.engine.sync()          # that all is lost here, before anybody takes this disk for full
         self.identity.adopt(node_id, generation)
+        self.rollback.runs.settle(generation)
         self.node.node_id = node_id
         self.shared.actor = self.identity.actor
         self.peers.close_all("the id of this node is another one")
@@ -390,6 +400,26 @@ class ClusterShell(Events):
         log.error("records of the node itself are lost, and the other replicas are whole: this node starts "
                   "again, and sets its data aside")
         self.server.request_restart(None)
+
+    def on_rolled_back(self, generation):
+        """Another node has heard of this member in that generation, and the folder is older. So it has also
+        forgotten generations, votes on the topology, the length of its leases, and partitions that it got.
+
+        The next start is made suspect last, since that settles the evidence. If a step fails, that start
+        meets the evidence again."""
+        self.peers.stop()
+        self.server.request_restart(None)
+        try:
+            self.identity.outdo(max(generation, self.generation) + GENERATION_LEAP)
+            self.identity.rename_disk()
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(self.path_of(LEASE_LIMIT_FILE))
+            with contextlib.suppress(StoreError):
+                self.environment.store.has_room_to_remove()
+                note_lost_disk(self.environment.store, self.environment.clock)
+            self.unsynced.note_rollback()
+        except OSError as error:
+            log.error("cannot note that the folder is an older copy: %s", error)
 
     def on_outdone(self, generation):
         self.identity.outdo(generation)
@@ -437,6 +467,7 @@ class ClusterShell(Events):
             self.environment.round_trips.note(link.member, link.state.round_trips_ms.pop())
         if link.member >= 0 and link.outgoing and link.ready and not self.is_spare(link):
             self.environment.links[link.member] = link
+            self.rollback.greet(link)
             self.look_at(link.member)
             self.member.on_outgoing_up(link.member, link)
         if link.member >= 0 and link.ready and before < 0:

@@ -11,7 +11,8 @@
               role | nonce a | nonce b | the proof before it, if there is one | who it is
     who    := {"cluster", "node", "generation", "clock_ms", "expects", "oldest", "newest", "system_ms",
               "clock_flags"} as JSON, without the last two if they are 0. A node whose folder is not raised
-              yet adds "waiting_epoch" (roll_call.py)
+              yet adds "waiting_epoch" (roll_call.py). From 0.7.0 on there are also "run", "heard" and
+              "only_asks" (shell/rollback/guard.py)
 
 So nobody who does not know the secret learns more than a random number and the version of the protocol, and
 of what he says nothing but that version is read. A proof is good for one connection (both nonces are in it),
@@ -44,9 +45,11 @@ from enum import Enum
 from typing import NamedTuple
 
 from cluster.members.clock_report import ClockReport
+from cluster.members.gossip_format import GENERATION_MAX
 from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.placement.document import is_id
 from cluster.placement.member import is_number
+from resp_kv.shell.rollback.runs import RUN_ID_MAX, Position
 
 PROTOCOL, PROTOCOL_MIN = 15, 15
 NONCE = re.compile(rb"[0-9a-f]{32}")
@@ -54,7 +57,8 @@ VERSION_MAX = 999
 PROOF_BYTES = 64
 OPENER, ACCEPTOR = b"opener", b"acceptor"
 CHANNEL_KEY_BYTES = 16
-OPTIONAL_FIELDS = ("system_ms", "clock_flags", "waiting_epoch")    # of an Identity; they are left out if 0
+# Of an Identity; they are left out if empty.
+OPTIONAL_FIELDS = ("system_ms", "clock_flags", "waiting_epoch", "run", "heard", "only_asks")
 TWO_WAYS = ("Either run `resp-kv cluster upgrade` on release 0.6.0 and then upgrade node by node, or stop "
             "all nodes and start them with the new release (docs/upgrading.md)")
 
@@ -114,6 +118,9 @@ class Identity(NamedTuple):
     system_ms: int = 0
     clock_flags: int = 0
     waiting_epoch: int = 0
+    run: int = 0           # the id of its process
+    heard: Position | None = None      # the latest that it has heard of the other side, or of whom it expects
+    only_asks: bool = False            # it makes no link yet, so the connection ends with the handshake
 
     @property
     def clock_report(self):
@@ -126,9 +133,12 @@ class Identity(NamedTuple):
 
 class Greeting:
     """One side of one connection: how far its handshake is. `other` is who is there, once that is proved,
-    and `version` the one of the link. `secret` is the one that both sides have by then."""
+    and `version` the one of the link. `secret` is the one that both sides have by then. `heard` has the
+    Positions of other nodes by their ids."""
 
-    def __init__(self, secret, opens, purpose=Purpose.LINK, old_secret=b""):
+    def __init__(self, secret, opens, purpose=Purpose.LINK, old_secret=b"", heard=None):
+        self.heard = {} if heard is None else heard
+        self.only_asks = False                # either side has said so
         self.secrets = accepted_secrets(secret, old_secret)
         self.secret, self.opens, self.purpose = secret, opens, purpose
         self.nonce, self.other_nonce = secrets.token_hex(16).encode(), b""
@@ -153,7 +163,7 @@ class Greeting:
             return "I", self.nonce
         if kind == "I":
             self.other_nonce, self.expected = nonce_of(body), "J"
-            text = me.encoded()
+            text = self.introduce(me, me.expects)
             self.proof = b"".join([self.prove(OPENER, text, secret) for secret in self.secrets])
             return "C", self.proof + text
         self.expected = ""
@@ -161,10 +171,14 @@ class Greeting:
             text = self.believe(OPENER, body)
             self.proof = body.removesuffix(text)
             self.meet(identity_of(text, me), me)
-            text = me.encoded()
+            text = self.introduce(me, self.other.node)
             return "J", self.prove(ACCEPTOR, text) + text
         self.meet(identity_of(self.believe(ACCEPTOR, body), me), me)
         return None
+
+    def introduce(self, me, other_id):
+        self.only_asks |= me.only_asks
+        return me._replace(heard=self.heard.get(other_id)).encoded()
 
     def meet(self, other, me):
         """Raise a Refusal that says which side to update, unless both speak one cluster version."""
@@ -180,6 +194,7 @@ class Greeting:
             raise Refusal(f"cluster version {needed} is needed, and node {older.node[:8]} knows up to "
                           f"{version}: install the newer release there")
         self.other, self.version = other, version
+        self.only_asks |= other.only_asks
 
     def believe(self, role, body):
         """Who the other side says it is, proved."""
@@ -244,18 +259,26 @@ def nonce_of(text):
     return text
 
 
+def is_possible(position: Position) -> bool:
+    return bool(is_number(position.generation, 0, GENERATION_MAX) and is_number(position.run, 1, RUN_ID_MAX)
+                and is_number(position.sequence, 0, 1 << 64))
+
+
 def identity_of(text, me):
     """The node that has proved itself, if it may talk to this one."""
     try:
         words = dict.fromkeys(OPTIONAL_FIELDS, 0) | json.loads(text)
         other = Identity(*[words[name] for name in Identity._fields])
+        other = other._replace(heard=Position(*other.heard) if other.heard else None,
+                               only_asks=bool(other.only_asks))
     except (ValueError, KeyError, TypeError, RecursionError):
         raise BadGreeting("a damaged greeting") from None
     if not (type(other.generation) is type(other.clock_ms) is int and is_id(other.node)
             and is_number(other.oldest, 1, VERSION_MAX) and is_number(other.newest, other.oldest, VERSION_MAX)
             and 0 <= other.generation < 1 << 32 and 0 <= other.clock_ms < 1 << 47
             and is_number(other.system_ms, 0, 1 << 47) and is_number(other.clock_flags, 0, 1 << 32)
-            and is_number(other.waiting_epoch, 0, 1 << 32)
+            and is_number(other.waiting_epoch, 0, 1 << 32) and is_number(other.run, 0, RUN_ID_MAX)
+            and (other.heard is None or is_possible(other.heard))
             and all(name == "" or is_id(name) for name in (other.cluster, other.expects))):
         raise BadGreeting("a greeting of nobody")
     if me.cluster and other.cluster and me.cluster != other.cluster:

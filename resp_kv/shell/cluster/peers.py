@@ -16,6 +16,9 @@ Beside each connection that it opens, a node opens a channel for such signals. A
 handed to shell/busy/signals.py. Connections for table transfers begin as channels too, and go to
 shell/shipping/carrier.py.
 
+A member that starts first only asks the others what they have heard of it (shell/rollback/inquiry.py). Until
+then every connection ends with its handshake, so that neither side takes the other for alive.
+
 **Strangers** are connections that have not proved themselves yet. There are few of them, for a short time,
 and only so many are accepted at once; when there are too many, the oldest from the address that has the most
 goes. So whoever holds connections open, or opens them without end, takes neither descriptors nor places from
@@ -65,6 +68,7 @@ CLOCKS_APART_MS = 500
 COMPLAINTS_MAX = 1000            # remembered, so that each is logged once
 REFUSAL_SHOWN_MS = 5000          # a node that is refused tries again every second
 REFUSALS_SHOWN_MAX = 5
+STILL_ASKING = "it is starting, and takes connections in a moment"
 
 
 class Peers:
@@ -131,7 +135,8 @@ class Peers:
             self.driver.close_link(self.least_welcome(), "others wait")
         prepare(sock)
         link = self.shell.new_link(False, address)
-        link.state = Greeting(self.secret, opens=False, old_secret=self.old_secret)
+        link.state = Greeting(self.secret, opens=False, old_secret=self.old_secret,
+                              heard=self.shell.rollback.heard.positions)
         self.incoming[link] = self.now_ms
         self.strangers[link] = None
         self.driver.add_link(link, sock)
@@ -187,7 +192,7 @@ class Peers:
         if link is not None:
             return link
         due = self.retries.get(address)
-        if due is not None and self.now_ms < due[0]:
+        if (due is not None and self.now_ms < due[0]) or not self.shell.rollback.inquiry.wants(address):
             return None
         return self.open(address)
 
@@ -251,7 +256,8 @@ class Peers:
         prepare(sock)
         link = self.shell.new_link(True, address)
         link.connecting = True
-        link.state = Greeting(self.secret, opens=True, purpose=purpose, old_secret=self.old_secret)
+        link.state = Greeting(self.secret, opens=True, purpose=purpose, old_secret=self.old_secret,
+                              heard=self.shell.rollback.heard.positions)
         if purpose is Purpose.LINK:
             self.outgoing[address] = link
         try:
@@ -291,6 +297,7 @@ class Peers:
             self.refused(link, OSError(error, "connecting failed"))
             return
         link.connecting = False
+        self.shell.rollback.inquiry.note_connection(link.address, True)
         if self.tls is not None:
             self.secure(link, self.tls.client, False)
             if link.closed:
@@ -301,6 +308,7 @@ class Peers:
         if link.state.purpose is not Purpose.LINK:
             return
         self.outgoing.pop(link.address, None)
+        self.shell.rollback.inquiry.note_connection(link.address, False)
         if isinstance(error, ConnectionRefusedError) or getattr(error, "errno", 0) == 111:
             self.silent_seeds.pop(link.address, None)
             if link.address in self.retries:
@@ -335,6 +343,7 @@ class Peers:
 
     def tick(self):
         """Ten times a second: connections to every member; none that greets for ever, or is dead."""
+        self.look_at_inquiry()
         for address in self.shell.addresses():
             self.link_to(address)
         for link in [link for link, until_ms in self.spared.items() if until_ms < self.now_ms]:
@@ -391,7 +400,8 @@ class Peers:
         shell, clocks = self.shell, self.shell.clock_report()
         return Identity(shell.cluster_id, shell.node_id, shell.generation, clocks.time_ms,
                         shell.member_id_at(link.address) if link.outgoing else "", shell.oldest_version,
-                        system_ms=clocks.system_ms, clock_flags=clocks.flags)
+                        system_ms=clocks.system_ms, clock_flags=clocks.flags, run=shell.rollback.runs.run,
+                        only_asks=shell.rollback.inquiry.is_open)
 
     def greeted(self, link, kind, body):
         """A frame of the handshake. Raises BadFrame."""
@@ -412,14 +422,40 @@ class Peers:
             if isinstance(refusal, OtherCluster | OlderCluster):
                 self.shell.called_by(refusal.other, link.address[0])
             return
+        other = link.state.other
+        if answer is not None and other is not None and link.state.only_asks and not other.run:
+            answer = "E", json.dumps({"error": STILL_ASKING}).encode()     # 0.6.0 would take J for a link
         if answer is not None:
             self.greet(link, *answer)
-        if link.state.other is None or link.closed:
+        if other is None:
             return
-        if link.state.purpose is Purpose.LINK:
+        is_about_me = link.outgoing or other.expects == self.shell.node_id
+        if other.heard is not None and is_about_me:
+            self.shell.rollback.compare(other.node, other.heard)
+        if link.closed:
+            return
+        if link.state.only_asks:
+            self.end_question(link, is_about_me or not other.cluster)
+        elif link.state.purpose is Purpose.LINK:
             self.ready(link)
         else:
             self.hand_over(link)
+
+    def end_question(self, link, is_answer):
+        """The handshake is done, and one of the two sides makes no link yet."""
+        inquiry, other = self.shell.rollback.inquiry, link.state.other
+        self.shell.called_by(other, link.address[0])
+        self.driver.close_link(link, "one side is still starting")
+        if is_answer:
+            inquiry.note_answer(other.node, link.address if link.outgoing else None, self.now_ms)
+        self.look_at_inquiry()
+        if link.outgoing and not other.only_asks and not inquiry.is_open:      # it has ended meanwhile
+            self.open_now(link.address)
+
+    def look_at_inquiry(self):
+        if self.shell.rollback.inquiry.try_to_end(self.now_ms):
+            for address in self.shell.addresses():
+                self.open_now(address)
 
     def end_call_to_self(self, accepted):
         """If this process has opened a connection that it has accepted, close both ends and return True."""
@@ -516,6 +552,9 @@ class Peers:
         return sent
 
     def gossiped(self, link, header, payload):
+        if not payload and link.state.other.run:
+            self.shell.rollback.receive(link, header["annotation"])
+            return
         if time_ms := header["sent_hlc"] >> 16:
             self.shell.heard_clock(link, ClockReport(time_ms, header["hlc"] >> 16, header["flags"]))
         reply = self.shell.take_gossip(link, payload)

@@ -5,7 +5,8 @@ file system's superblock, or by a failed fsync.
 
     no file            all that was acknowledged is synced: after a clean stop, or with `appendfsync always`
     this boot's id     some of it may be in the kernel's hands only
-    anything else      the start is suspect. A failed fsync empties the file, which needs no fsync itself
+    anything else      the start is suspect. A failed fsync empties the file, which needs no fsync itself.
+                       A salvage and a rollback (shell/rollback/guard.py) write their names into it
 
 A file system that has shut down lets nobody empty the file. So a second file names the superblock that holds
 the unsynced writes (shell/superblock.py), and a start under another superblock is suspect as well.
@@ -21,14 +22,15 @@ import secrets
 from typing import Any
 
 from resp_kv.shell.durable_file import read_file, replace_file
-from resp_kv.shell.storage.own_files import SALVAGED, SUPERBLOCK_FILE, UNSYNCED_FILE
+from resp_kv.shell.storage.own_files import ROLLED_BACK, SALVAGED, SUPERBLOCK_FILE, UNSYNCED_FILE
 from resp_kv.shell.superblock import superblock_id
 
 log = logging.getLogger("resp_kv.cluster")
 
 BOOT_ID_PATH = "/proc/sys/kernel/random/boot_id"
 LOOK_S = 0.05
-CAUSES = {b"": "an fsync has failed", SALVAGED: "its folder was salvaged"}
+CAUSES = {b"": "an fsync has failed", SALVAGED: "its folder was salvaged",
+          ROLLED_BACK: "its folder is an older copy"}
 
 
 def boot_id() -> bytes:
@@ -59,6 +61,7 @@ class UnsyncedFile:
         self.superblock_id = superblock_id(server.directory)
         cause = self.cause_of_suspicion()
         self.is_suspect = bool(cause)
+        self.is_rolled_back = False        # only the next start deals with that
         self.unsynced_position = 0         # up to there the log may have been acknowledged without a sync
         if self.is_suspect:
             log.warning("%s, so this node may have lost its latest writes. It counts for no read or vote "
@@ -82,7 +85,7 @@ class UnsyncedFile:
         """`start` is the node's SuspectStart."""
         while start.is_pending:
             await asyncio.sleep(LOOK_S)
-        if self.is_suspect and start.is_stored and await self.is_log_synced():
+        if self.is_suspect and start.is_stored and await self.is_log_synced() and not self.is_rolled_back:
             self.is_suspect = False
             self.update()
 
@@ -126,6 +129,11 @@ class UnsyncedFile:
     def note_failure(self) -> None:
         self.is_suspect = True
         make_next_start_suspect(self.server.directory)
+
+    def note_rollback(self) -> None:
+        """Raises OSError."""
+        self.is_suspect = self.is_rolled_back = True
+        replace_file(self.path, ROLLED_BACK)
 
     def remove(self) -> None:
         """Call it when all is synced, and nothing more is acknowledged without a sync."""

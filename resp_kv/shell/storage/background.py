@@ -49,6 +49,7 @@ class Background:
         self.meet_damage = lambda error: False             # whether a step may be repeated at once
         self.garbage = self.all_is_seen
         self.on_failed_fsync, self.has_failed_fsync = lambda: None, False
+        self.on_synced = lambda sequence: None             # before anything leaves that waits for the sync
         self.reported_ms = lambda: self.clock.now_ms       # what expired before has been counted
         self.purge_limit = lambda below_hlc: below_hlc     # see Watches.purge_limit
         self.readers = Readers(loop, reader_threads)
@@ -146,6 +147,7 @@ class Background:
             return
         if not (self.syncer.is_quick or self.node.traffic.replicated):
             self.gathering.begin()
+        self.on_synced(sync.sequence)
         self.driver.synced()
         if self.sync_wanted:
             self.sync_soon()

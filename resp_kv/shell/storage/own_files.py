@@ -21,6 +21,8 @@ from engine.files.ownership import has_own_header
 from resp_kv.member.users.saved import FILE as USERS_FILE
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 from resp_kv.shell.library_file import FILE as LIBRARY_FILE
+from resp_kv.shell.rollback.heard import FILE as HEARD_FILE
+from resp_kv.shell.rollback.runs import FILE as RUNS_FILE
 from resp_kv.shell.storage.keeping_disk import FOLDER as KEPT_LOG
 from resp_kv.shell.storage.scrub import FILE as SCRUB_FILE
 from resp_kv.shell.storage.summaries import FILE as SUMMARIES_FILE
@@ -29,6 +31,7 @@ CONFLICT_FILE = "second-cluster"       # see shell/cluster/callers.py
 HOLDINGS_FILE = "kv-holdings"          # see shell/cluster/holdings.py
 UNSYNCED_FILE = "kv-unsynced"          # see shell/cluster/unsynced.py
 SALVAGED = b"salvaged\n"               # its content in a member's folder that was salvaged with losses
+ROLLED_BACK = b"rolled back\n"         # and in one that has turned out to be an older copy
 SUPERBLOCK_FILE = "kv-superblock"      # see shell/cluster/unsynced.py
 SENT_AWAY = "sent-away"                # a tool has asked the node to leave; see cli/departure.py
 SMALL_FILES = (IDENTITY_FILE, DOCUMENT_FILE, VOTES_FILE, LIBRARY_FILE)
@@ -47,7 +50,7 @@ def is_own(path: Path) -> bool:
         return name.endswith((".sst", ".cut")) or has_own_header(Disk(), str(path))
     return name in (*SMALL_FILES, USERS_FILE, PROMISE_FILE, CONFLICT_FILE, RESERVE_FILE, SUMMARIES_FILE,
                     HOLDINGS_FILE, SCRUB_FILE, UNSYNCED_FILE, SUPERBLOCK_FILE, LEASE_LIMIT_FILE,
-                    CLOCK_STEP_FILE, CURRENT, LOCK)
+                    CLOCK_STEP_FILE, RUNS_FILE, HEARD_FILE, CURRENT, LOCK)
 
 
 def remove_own(path: Path) -> None:

@@ -18,6 +18,7 @@ from cluster.repair.watermarks import note_lost_disk
 from engine.errors import DirectoryInUse
 from engine.files.disk import Disk
 from engine.files.file_names import CURRENT, LOCK, ingested_after, number_of
+from resp_kv.shell.rollback.runs import forget_runs
 from resp_kv.shell.storage.keeping_disk import FOLDER as KEPT_LOG
 from resp_kv.shell.storage.own_files import SMALL_FILES
 from resp_kv.shell.storage.scrub import FILE as SCRUB_FILE
@@ -77,6 +78,7 @@ def finish(directory: str, store: Any, clock: Any, identity: Any) -> None:
     store.engine.sync()
     identity.history = secrets.token_hex(8)        # the new log does not continue the old one
     identity.write()
+    forget_runs(directory, identity.generation)
     folder = folder.rename(folder.with_name(folder.name.removesuffix(UNFINISHED)))
     Disk().sync_directory(directory)
     log.warning("the damaged data lies in %s now, and this node is refilled from the other replicas. Delete "

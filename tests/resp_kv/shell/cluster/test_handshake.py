@@ -12,6 +12,7 @@ from resp_kv.shell.cluster.handshake import (
     Purpose,
     Refusal,
 )
+from resp_kv.shell.rollback.runs import Position
 
 SECRET = b"s" * 32
 ANNE, BEN = (Identity("", letter * 40, 7, 1_700_000_000_000) for letter in "ab")
@@ -34,6 +35,21 @@ def test_both_learn_who_is_there():
     opener, acceptor = pair()
     assert "".join([kind for kind, _ in greet(opener, acceptor)]) == "HICJ"
     assert (opener.other, acceptor.other) == (BEN, ANNE)
+
+
+def test_each_side_learns_what_the_other_has_heard_of_it_and_that_one_only_asks():
+    heard = {ANNE.node: Position(7, 1, 10), BEN.node: Position(7, 2, 20)}
+    opener, acceptor = Greeting(SECRET, True, heard=heard), Greeting(SECRET, False, heard=heard)
+    greet(opener, acceptor, ANNE._replace(expects=BEN.node), BEN._replace(only_asks=True))
+    assert (opener.other.heard, acceptor.other.heard) == (heard[ANNE.node], heard[BEN.node])
+    assert opener.only_asks and acceptor.only_asks
+
+
+@pytest.mark.parametrize("heard", [7, "abc", [1, 2], [1, 0, 3], [1, 2, -1], [1 << 31, 2, 3], [1, 2, 3.5]])
+def test_an_impossible_position_is_a_bad_greeting(heard):
+    opener = Greeting(SECRET, True, heard={"": heard})
+    with pytest.raises(BadGreeting):
+        greet(opener, Greeting(SECRET, False))
 
 
 def test_without_a_secret_the_same():

@@ -20,6 +20,7 @@ from resp_kv.shell.cluster.peers import (
     UNTAKEN_MS_MAX,
     Peers,
 )
+from resp_kv.shell.rollback.inquiry import Inquiry
 from resp_kv.shell.sockets.link import Link
 
 
@@ -30,6 +31,8 @@ class Shell:
         self.node_id, self.cluster_id, self.generation = node_id, cluster_id, generation
         self.ready, self.lost, self.gossip, self.clocks = [], [], [], []
         self.now_ms = time.time_ns() // 1_000_000
+        self.rollback = SimpleNamespace(runs=SimpleNamespace(run=1), heard=SimpleNamespace(positions={}),
+                                        inquiry=Inquiry(dict))
 
     def clock_report(self):
         return ClockReport(self.now_ms, self.now_ms + 7, STEADY)

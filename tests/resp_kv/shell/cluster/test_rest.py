@@ -38,7 +38,7 @@ class VirtualLoop:
 def shell():
     shell = object.__new__(ClusterShell)
     for part in ("coordinator cluster_node node driver environment peers member "
-                 "busy carrier membership readiness disk_judge").split():
+                 "busy carrier membership readiness disk_judge rollback").split():
         setattr(shell, part, MagicMock())
     shell.peers_ms = shell.environment.monotonic_ms = 0
     shell.loop, shell.member.others = VirtualLoop(), lambda: [1, 2]

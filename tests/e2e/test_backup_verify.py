@@ -3,6 +3,9 @@
 import hashlib
 import json
 import shutil
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from threading import Event
 
 import pytest
 from typer.testing import CliRunner
@@ -48,6 +51,41 @@ def test_a_period_with_the_first_patch_of_a_segment_is_restored(original, node):
     backups, then = original
     run("restore", backups, "--time", then, "--to", f"redis://127.0.0.1:{node.port}")
     assert node.client().get("patched") == VALUE and node.client().ttl("patched") > 0
+
+
+@contextmanager
+def writing(client):
+    def write():
+        while not done.is_set():
+            client.incr("meanwhile")
+
+    done = Event()
+    with ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(write)
+        try:
+            yield
+        finally:
+            done.set()
+        writer.result()
+
+
+def test_backups_leave_out_the_zeros_that_later_writes_replace(tmp_path, node):
+    (tmp_path / "source").mkdir()
+    with Node(tmp_path / "source", "--log-keep-bytes", "1gb", "--appendfsync", "always") as source:
+        client, backups = source.client(), tmp_path / "backups"
+        for number in range(3):
+            for _ in range(50):
+                client.incr("count")
+            if number == 1:
+                then = written(pass_time(client))
+                source.kill()
+                source.start()
+                client.incr("count")
+            with writing(client):
+                run("backup", backups, "--at", f"127.0.0.1:{source.port}")
+    assert run("backup", backups, "--verify").endswith("3 backups and 2 periods\n")
+    run("restore", backups, "--time", then, "--to", f"redis://127.0.0.1:{node.port}")
+    assert node.client().get("count") == b"100"
 
 
 def test_good_backups_pass_and_nothing_is_left_behind(backups, tmp_path):

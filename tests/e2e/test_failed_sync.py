@@ -65,3 +65,4 @@ def test_writes_after_the_restart_outlive_a_remount(tmp_path, kind, is_marked):
             mount_again(folder)
             node.start()
             assert node.client().mget("before", "unsure", *keys) == [b"1", shown, *[b"1"] * len(keys)]
+            assert node.log.count("its writes were stored again") == 1

@@ -66,7 +66,7 @@ help-more:
 
 build: $(READY)  ## make .venv and compile what changed
 
-serve: $(RUNNABLE)  ## run one node; PORT=6379 DIR=./data ARGS="--appendfsync always"
+serve: $(RUNNABLE)  ## run one node; PORT=6379 DIR=./data ARGS="--maxmemory 1gb"
 	@exec $(BIN)/resp-kv serve --bind 127.0.0.1 --port $(PORT) --dir "$(DIR)" $(ARGS)
 
 cluster: $(RUNNABLE)  ## run a cluster of NODES=3 with Sentinels and the console; ARGS=--standalone, see resp-kv local --help

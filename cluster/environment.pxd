@@ -1,3 +1,4 @@
+from cluster.bus.defaults cimport Defaults
 from cluster.storage.store cimport Store
 from cluster.versions.hlc cimport Clock
 from libc.stdint cimport uint64_t
@@ -12,7 +13,11 @@ cdef class Environment:
     cdef public uint64_t monotonic_ms       # of this turn, kept up to date by whoever runs the node
     cdef readonly str broken_invariant      # why the node has halted, or None
     cdef public object when_halted          # a callback, or None
+    cdef Defaults defaults
+    cdef list promises                      # (link, frame): the answers of this turn that wait for a sync
+    cdef public uint64_t sync_usec          # that a sync of the log usually takes, as of this turn
     cdef bint send(self, int member, bytes frame) except -1
     cdef bint send_soon(self, int member, bytes frame) except -1
     cdef int answer(self, object link, bytes frame) except -1
+    cdef int put_answer(self, object link, bytes frame) except -1
     cpdef uint64_t steady_ms(self)

@@ -10,6 +10,8 @@ network that loses and delays). Protocols never learn which.
 
 from collections import deque
 
+from cluster.bus.promises cimport is_promise
+
 from cluster.errors import BrokenInvariant, StoreError
 from cluster.timing.round_trips import RoundTrips
 from cluster.timing.timers import Timers
@@ -22,6 +24,8 @@ cdef class Environment:
 
     def __cinit__(self):
         self.waiters = deque()
+        self.defaults = Defaults()
+        self.promises = []
         self.timers = Timers()
         self.round_trips = RoundTrips(self, self.timers.use_round_trips)
 
@@ -34,7 +38,13 @@ cdef class Environment:
         return self.broken_invariant is None and self.send_frame_soon(member, frame)
 
     cdef int answer(self, object link, bytes frame) except -1:
-        """Nothing happens if the connection is gone."""
+        """Nothing happens if the connection is gone. An answer that waits for a sync is passed by others."""
+        if self.defaults.wait_for_sync and is_promise(frame):
+            self.promises.append((link, frame))
+            return 0
+        return self.put_answer(link, frame)
+
+    cdef int put_answer(self, object link, bytes frame) except -1:
         if self.broken_invariant is None:
             self.answer_frame(link, frame)
         return 0
@@ -106,6 +116,9 @@ cdef class Environment:
     def stands(self, link):
         """Whether an answer would still find the connection on which the request came, as far as is known."""
         return True
+
+    def hang_up(self, link, reason):
+        """End a connection on which an answer will never come, if that can be done."""
 
     def takes_requests(self):
         """Return whether other nodes' requests are read now. They are not while the store lacks room."""

@@ -33,7 +33,7 @@ from cluster.members.detector import DOWN
 from cluster.members.founding import Settings
 from cluster.members.timekeeper import Timekeeper
 from cluster.mending.mender import Mender
-from cluster.placement.cluster_version import OLDEST
+from cluster.placement.cluster_version import OLDEST, OVERLAPPED_SYNCS
 from cluster.placement.document import DOCUMENT_FILE
 from cluster.placement.member import GONE
 from cluster.quorum import levels
@@ -189,6 +189,7 @@ class ClusterNode(membership.Events):
         self.know_time()
         self.coordinator.leases.gaps.is_new = (
             self.membership.generation == 1 and not self.membership.founding.has_data)
+        self.coordinator.defaults.overlaps_syncs = document.cluster_version >= OVERLAPPED_SYNCS
         self.coordinator.leases.use_document(document)
         self.coordinator.leases.bypasses.note_unknown_levels()
         self.coordinator.use_members(list(document.members), me, actor, plans)

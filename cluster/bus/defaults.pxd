@@ -7,4 +7,5 @@ cdef class Defaults:
     cdef public bint sloppy                  # hints count for a level (sloppy-quorum yes)
     cdef public bint sloppy_whole            # at majority levels in whole databases, too
     cdef public bint wait_for_sync           # a write counts when it is synced (appendfsync always)
+    cdef public bint overlaps_syncs          # the cluster version lets a command's syncs run side by side
     cpdef bint is_short(self, uint64_t timeout_ms) noexcept

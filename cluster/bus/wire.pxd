@@ -30,6 +30,7 @@ cdef enum Kind:
     APPENDED = 98          # b
     APPLY = 100            # d   store a chosen entry, without its body   -> A
     COMPLETED = 99         # c   how far commit logs are complete
+    SYNC_NOTE = 101        # e   the leader's copy of some entries is synced (commits/waiting_frames.py)
     VOTE = 118             # v   elect the sender                      -> w
     VOTED = 119            # w
     LOAD = 117             # u   how many commands the sender gets (affinity.py)
@@ -51,6 +52,9 @@ cpdef enum:                # flags
     SHARED = 1             # of a lease: for reading only, beside the holder
     RECOVERED = 2          # of entries: a new leader found them unfinished, so a full disk takes them, too
     AT_ONCE = 1            # of entries: the leader and this follower are a majority, so apply them
+    AFTER_NOTE = 8         # of entries: the same, once a SYNC_NOTE has named them
+    WANTS_HEARD = 16       # of an entry: say HEARD at once, since a read waits for the leader's lease
+    BEFORE_SYNC = 64       # of an answer: it has not waited for a sync; of entries: theirs need not
     MAY_HAVE = 1           # of an answer to one: the follower may have logged it, now or earlier
     SHA_ONLY = 1           # of a command: its sender can give the texts of the scripts that it names
     PLAIN = 8              # of a command: it does not wait for a node that is busy with another partition
@@ -86,6 +90,8 @@ cpdef enum:                # status of APPENDED
     HIGHER_TERM = 3
     UNABLE = 4             # the store takes no writes, or the entry is from the future: body says why
     STORED = 5             # logged and applied
+    HEARD = 6              # the leader's lease is granted; another answer follows
+    SYNCED = 7             # what was acknowledged BEFORE_SYNC is synced now
 
 cdef packed struct Header:
     uint64_t request       # the sender's number of the request

@@ -208,7 +208,9 @@ cdef int check_frame(const Frame* frame) except -1:
     elif kind == APPLY:
         need(is_slot(frame) and frame.header.since != 0)
     elif kind == APPENDED:
-        need(status <= STORED and frame.header.level != 0)
+        need(status <= SYNCED and frame.header.level != 0)
+    elif kind == SYNC_NOTE:
+        need(frame.header.since == 0 and frame.body_bytes == 0)
     elif kind == COMPLETED:
         need(frame.body_bytes != 0 and frame.body_bytes % NOTICE_BYTES == 0)
     elif kind == RELAYED:

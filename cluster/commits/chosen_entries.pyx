@@ -17,7 +17,7 @@ from collections import OrderedDict
 
 cimport cython
 from cluster.bus.transfer cimport transfer_ms
-from cluster.bus.wire cimport BUNDLE, LOCAL_LOG, NOTHING, bundle_body
+from cluster.bus.wire cimport BEFORE_SYNC, BUNDLE, LOCAL_LOG, NOTHING, bundle_body
 from cluster.commits.leader cimport VERSION_BYTES
 from cluster.commits.log cimport group_of, member_in
 from cluster.commits.patched_entries cimport PATCHED_FORMAT, rebuilt_body
@@ -122,6 +122,7 @@ cdef class KeptEntries:
     cdef int store(self, int member, object link, Header header, list versions) except -1:
         """Store and acknowledge a chosen entry as a BUNDLE with the request, stamp and epoch of `header`."""
         cdef bytes key = (<Version>versions[0]).key, body = bundle_body(versions)
-        header.actor = header.annotation = header.flags = 0
+        header.actor = header.annotation = 0
+        header.flags &= BEFORE_SYNC
         cdef Frame bundle = Frame(BUNDLE, header, key, 2, body, len(body))
         return self.coordinator.answers.receive(member, link, &bundle)

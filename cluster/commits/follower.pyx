@@ -2,13 +2,14 @@
 
 Each entry is judged by itself, and one answer stands for all entries in a row that fared alike. Terms keep
 former leaders out, so an entry of an older plan is logged, too; only its application needs the current plan.
+A frame that has left during the leader's sync is answered when the syncs have ended (waiting_frames.py).
 """
 
 cimport cython
 from cluster.bus.headers cimport AppendedHeader, clear_header
 from cluster.bus.wire cimport (
-    APPEND, APPENDED, AT_ONCE, GAP, HIGHER_TERM, LOGGED, MAY_HAVE, RECOVERED, STORED, UNABLE, UNCOUNTED,
-    Header, make_frame,
+    AFTER_NOTE, APPEND, APPENDED, AT_ONCE, BEFORE_SYNC, GAP, HEARD, HIGHER_TERM, LOGGED, MAY_HAVE, RECOVERED,
+    STORED, UNABLE, UNCOUNTED, WANTS_HEARD, Header, make_frame,
 )
 from cluster.commits.entries cimport BodyWriter, EntryHead, new_writer, open_body, take_change, take_entry
 from cluster.commits.leader cimport Leader
@@ -47,9 +48,10 @@ cdef struct Received:                      # one entry of a frame, and what has 
 cdef int receive_entries(CommitLogs logs, int member, object link, const Frame* frame) except -1:
     """Take an APPEND frame. Raises BadFrame, before anything is done."""
     cdef Append append = Append.__new__(Append)
-    append.logs, append.coordinator, append.member, append.frame = logs, logs.coordinator, member, frame
+    append.logs, append.coordinator, append.member = logs, logs.coordinator, member
+    append.header, append.link = frame.header, link
     try:
-        append.parse()
+        append.parse(Span(frame.body, frame.body_bytes))
     except Malformed as error:
         raise BadFrame(str(error)) from None
     if append.has_later_plan:
@@ -58,28 +60,33 @@ cdef int receive_entries(CommitLogs logs, int member, object link, const Frame* 
         return 0
     append.judge()
     append.log_new()
-    append.follow(link)
-    if frame.header.flags & AT_ONCE and logs.roster.silence.distance_ms[member]:
-        append.store_cold(link)
-    return 0
+    cdef bint are_all_logged = append.follow()
+    if are_all_logged and frame.header.flags & WANTS_HEARD:
+        append.say_heard()
+    if are_all_logged and frame.header.flags & AFTER_NOTE and append.new_count == append.count:
+        return append.wait_for_syncs()
+    return append.answer(frame.header.flags & AT_ONCE, False)
 
 
 @cython.final
 @cython.no_gc
 cdef class Append:
-    """One frame while it is received. Its versions stay in its body."""
+    """One frame until it is answered. Its versions stay in its body."""
 
     cdef CommitLogs logs
     cdef Coordinator coordinator
     cdef int member
-    cdef const Frame* frame
+    cdef object link
+    cdef Header header
+    cdef uint32_t granted_ms               # the length of the leader's lease
+    cdef bint has_long_values              # which later patches may need as their bases
     cdef bytes body                        # without patches
     cdef list patched                      # the LongValues of the frame's patches, or None
     cdef bint lacks_base                   # then the body has no records
     cdef Buffer entry_bytes, change_bytes  # hold the two arrays
     cdef Received* entries
     cdef Change* changes
-    cdef Py_ssize_t count                  # of entries
+    cdef Py_ssize_t count, new_count       # of entries
     cdef bint has_later_plan
     cdef str complaint                     # why entries are UNABLE
 
@@ -87,9 +94,9 @@ cdef class Append:
         free(self.entry_bytes.at)
         free(self.change_bytes.at)
 
-    cdef int parse(self) except -1:
+    cdef int parse(self, Span body) except -1:
         """Raises Malformed, BadFrame."""
-        cdef Input source = self.open()
+        cdef Input source = self.open(body)
         cdef Received* entry
         cdef int last_group = -1, depth
         while source.at < source.end:
@@ -109,8 +116,7 @@ cdef class Append:
             self.has_later_plan |= entry.head.since > self.plan_of(entry).since
         return 0
 
-    cdef Input open(self) except *:
-        cdef Span body = Span(self.frame.body, self.frame.body_bytes)
+    cdef Input open(self, Span body) except *:
         if not body.size or body.at[0] != PATCHED_FORMAT:
             self.body = body.at[:body.size]
         else:
@@ -151,6 +157,7 @@ cdef class Append:
                 entry.status = GAP
             else:
                 entry.status, entry.is_new = LOGGED, entry.head.index > last
+                self.new_count += entry.is_new
         return 0
 
     cdef int log_new(self) except -1:
@@ -184,7 +191,7 @@ cdef class Append:
         for entry in self.entries[:self.count]:
             if entry.is_new and entry.count:
                 stored, versions = stored + 1, versions + entry.count
-        if stored and self.logs.slots.store.is_full and not self.frame.header.flags & RECOVERED:
+        if stored and self.logs.slots.store.is_full and not self.header.flags & RECOVERED:
             self.logs.full_disks.admit_here(self.new_versions())
         if stored == self.count:
             return self.fill_slot(self.body, versions, self.patched)
@@ -198,6 +205,7 @@ cdef class Append:
         cdef list values = long_values(body, self.logs.slots.store, patched)
         if values is None:
             return self.logs.slots.fill(body, versions)
+        self.has_long_values = bool(values)
         return self.logs.slots.fill_long(body, versions, values)
 
     cdef list new_versions(self):
@@ -215,51 +223,88 @@ cdef class Append:
             versions.append(version_from(change.key[:change.key_bytes], &change.row))
         return versions
 
-    cdef int follow(self, object link) except -1:
-        """Follow the leader of each logged entry, and answer."""
-        cdef uint32_t granted_ms = self.coordinator.leases.grantor.granted_ms(self.frame.header.timeout_ms)
-        cdef uint64_t lease_ms = self.coordinator.env.steady_ms() + granted_ms
+    cdef bint follow(self) except -1:
+        """Grant the leader lease for each logged entry. Return whether all are logged, and count."""
+        self.granted_ms = self.coordinator.leases.grantor.granted_ms(self.header.timeout_ms)
+        cdef uint64_t lease_ms = self.coordinator.env.steady_ms() + self.granted_ms
+        cdef bint are_all_logged = True
+        cdef Received* entry
+        cdef Leader leader
+        for entry in self.entries[:self.count]:
+            if entry.status == LOGGED:
+                leader = self.logs.leader_of(entry.head.group)
+                leader.log.leader, leader.log.lease_ms = self.member, max(leader.log.lease_ms, lease_ms)
+                leader.log.trim(entry.head.term, entry.head.complete)
+                if leader.leads():
+                    leader.drain()
+                if not leader.log.may_vote:
+                    entry.status = UNCOUNTED
+            are_all_logged &= entry.status == LOGGED
+        return are_all_logged
+
+    cdef int say_heard(self) except -1:
+        cdef AppendedHeader answer
+        self.begin_answer(&answer, 0)
+        answer.entries, answer.since = self.count, self.entries[0].head.since
+        answer.status, answer.flags = HEARD, BEFORE_SYNC
+        return self.send_answer(&answer)
+
+    cdef int wait_for_syncs(self) except -1:
+        cdef Received* entry
+        for entry in self.entries[:self.count if self.has_long_values else 0]:
+            self.logs.kept.keep(&entry.head, self.versions_of(entry))
+        self.logs.waiting_frames.add((self.member, self.header.request), self.answer_synced, self.hang_up)
+        return 0
+
+    def answer_synced(self, bint is_chosen):
+        self.answer(is_chosen, True)
+
+    def hang_up(self, reason):
+        self.coordinator.env.hang_up(self.link, reason)
+
+    cdef int answer(self, bint is_chosen, bint is_synced) except -1:
+        """Apply the logged entries if they are chosen, and answer for all. `is_synced` tells of the log."""
         cdef AppendedHeader answer, row
         cdef Py_ssize_t at
         row.entries = 0
         for at in range(self.count):
             if at % PREFETCHED_ENTRIES == 0:
                 self.prefetch(at)
-            clear_header(&answer)
-            answer.request = self.frame.header.request + at
-            answer.granted_ms = granted_ms if self.frame.header.timeout_ms else 0
-            self.follow_one(&self.entries[at], lease_ms, &answer)
+            self.begin_answer(&answer, at)
+            self.answer_one(&self.entries[at], is_chosen, &answer)
+            if is_synced and (answer.status != STORED or self.header.flags & BEFORE_SYNC):
+                answer.flags |= BEFORE_SYNC
             if row.entries and not is_alike(&row, &answer):
-                self.send_answer(link, &row)
+                self.send_answer(&row)
                 row.entries = 0
             if not row.entries:
                 row = answer
             row.entries += 1
             row.lease_left_ms = max(row.lease_left_ms, answer.lease_left_ms)
-        return self.send_answer(link, &row)
+        self.send_answer(&row)
+        return self.store_cold() if is_chosen and self.logs.roster.silence.distance_ms[self.member] else 0
 
-    cdef int follow_one(self, Received* entry, uint64_t lease_ms, AppendedHeader* answer) except -1:
-        """Grant the leader lease for a logged entry, and apply it if it is chosen. The answer then names who
-        else has to hear of it before this replica counts (leases/grantor.pyx)."""
+    cdef void begin_answer(self, AppendedHeader* answer, Py_ssize_t at) noexcept:
+        clear_header(answer)
+        answer.request = self.header.request + at
+        answer.granted_ms = self.granted_ms if self.header.timeout_ms else 0
+
+    cdef int answer_one(self, Received* entry, bint is_chosen, AppendedHeader* answer) except -1:
+        """The answer for an applied entry names who else has to hear of it before this replica counts
+        (leases/grantor.pyx)."""
         cdef Leader leader = self.logs.leader_of(entry.head.group)
         cdef int partition = entry.head.group >> 1
         cdef uint32_t left_ms = 0
-        if entry.status == LOGGED:
-            leader.log.leader, leader.log.lease_ms = self.member, max(leader.log.lease_ms, lease_ms)
-            leader.log.trim(entry.head.term, entry.head.complete)
-            if leader.leads():
-                leader.drain()
-            if not leader.log.may_vote:
-                entry.status = UNCOUNTED
-            elif self.frame.header.flags & AT_ONCE and self.is_applied(entry):
-                entry.status = STORED
-                count_write(self.coordinator.leases.holder, partition, self.member)
-                answer.named = self.coordinator.leases.grantor.named(partition, self.member, 0, &left_ms)
-            if entry.status == STORED or (entry.status == LOGGED and not entry.count
-                                          and self.frame.header.flags & AT_ONCE):
-                leader.log.note_decided(entry.head.term)
-            elif entry.count:
-                self.logs.kept.keep(&entry.head, self.versions_of(entry))
+        if entry.status == LOGGED and is_chosen and self.is_applied(entry):
+            entry.status = STORED
+            count_write(self.coordinator.leases.holder, partition, self.member)
+            answer.named = self.coordinator.leases.grantor.named(partition, self.member, 0, &left_ms)
+            if self.has_long_values and self.header.flags & AFTER_NOTE:
+                self.logs.kept.take((entry.head.group, entry.head.term, entry.head.index))
+        if entry.status == STORED or (entry.status == LOGGED and not entry.count and is_chosen):
+            leader.log.note_decided(entry.head.term)
+        elif entry.count and (entry.status == LOGGED or entry.status == UNCOUNTED):
+            self.logs.kept.keep(&entry.head, self.versions_of(entry))
         answer.status, answer.since, answer.lease_left_ms = entry.status, entry.head.since, left_ms
         if entry.status != STORED and leader.log.may_have(entry.head.term, entry.head.index):
             answer.flags = MAY_HAVE
@@ -278,16 +323,16 @@ cdef class Append:
         except (StoreError, DamagedState):
             return False                   # the leader sends it again as a plain write, which reports this
 
-    cdef int store_cold(self, object link) except -1:
+    cdef int store_cold(self) except -1:
         """Store the chosen entries that could not be applied at once, as soon as the disk allows. Waiting to
         be told so would cost a distant leader a second round trip."""
-        cdef Header header = self.frame.header
+        cdef Header header = self.header
         cdef Received* entry
         for entry in self.entries[:self.count]:
             if entry.status == LOGGED and entry.count and entry.head.since == self.plan_of(entry).since:
                 versions = self.versions_of(entry)
                 header.hlc, header.since = max([version.hlc for version in versions]), entry.head.since
-                self.logs.kept.store(self.member, link, header, versions)
+                self.logs.kept.store(self.member, self.link, header, versions)
             header.request += 1
         return 0
 
@@ -303,10 +348,13 @@ cdef class Append:
                 count += 1
         self.coordinator.prefetch_keys(keys, count)
 
-    cdef int send_answer(self, object link, AppendedHeader* header) except -1:
+    cdef int send_answer(self, AppendedHeader* header) except -1:
         cdef bytes body = self.complaint.encode() if header.status == UNABLE else b""
         header.sent_hlc = self.coordinator.clock.last
-        return self.coordinator.env.answer(link, make_frame(
+        if header.status == STORED and header.flags & BEFORE_SYNC:
+            self.coordinator.commits.confirm_after_sync(
+                self.link, header.request, header.entries, header.since)
+        return self.coordinator.env.answer(self.link, make_frame(
             APPENDED, <Header*>header, b"", 0, body, len(body)))
 
 

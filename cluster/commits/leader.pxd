@@ -47,6 +47,10 @@ cdef class Leader:
     cdef uint32_t voters
     cdef readonly uint64_t term            # 0 while this node does not lead
     cdef readonly uint64_t complete        # all entries up to this index are
+    cdef readonly uint64_t durable         # and up to this one, a majority has synced their data
+    cdef readonly list unsynced            # the entries between these two
+    cdef bint awaits_promise               # its own promise of the term is not synced yet
+    cdef bint has_hurried                  # it drains, and has asked for the syncs of `unsynced`
     cdef uint64_t lease_ms
     cdef readonly list queue               # the entries in flight, oldest first
     cdef Py_ssize_t queued_bytes
@@ -71,9 +75,11 @@ cdef class Leader:
     cdef int confirm(self, Proposer proposer, bint has_read_staged) except -1
     cdef int make_request(self, Entry entry, uint32_t timeout_ms) except -1
     cdef int stage(self, Entry entry) except -1
-    cdef int add_patch(self, Entry entry, Version change) except -1
     cdef int end_flush(self, Entry entry) except -1
     cdef int advance(self) except -1
+    cdef int retire(self, Entry complete) except -1
+    cdef int resign_when_done(self) except -1
+    cdef int resend_unsynced(self, int position) except -1
     cdef int unstage(self, Entry entry) except -1
     cdef int check_drained(self) except -1
     cdef int fail(self) except -1
@@ -99,9 +105,12 @@ cdef class Entry(Course):
     cdef Proposer proposer
     cdef bint is_pop                       # it only takes elements away
     cdef int level                         # that the proposer waits for
-    cdef list companions                   # where it waits for a sync: all that were proposed with it
+    cdef bint is_early                     # it may be complete before its data is synced
+    cdef bint is_durable                   # a majority has synced its data
+    cdef bint wants_heard                  # its first reader waits only for the leader's lease
     cdef list readers                      # proposers that have only read what it staged, or None
-    cdef uint32_t voters                   # positions, as are the next five
+    cdef uint32_t voters                   # positions, as are the next six
+    cdef uint32_t heard                    # have granted the leader's lease, whatever their disks do
     cdef uint32_t logged                   # have logged it
     cdef uint32_t counted                  # of these: may vote
     cdef uint32_t exposed                  # may have logged it
@@ -117,7 +126,10 @@ cdef class Entry(Course):
     cdef int tell_readers(self, Outcome result) except -1
     cdef int receive_unapplied(self, int position, int status, bint may_have) except -1
     cdef bint is_unsent(self) except -1
-    cdef int send_synced(self) except -1
+    cdef int receive_heard(self, int position) except -1
+    cdef int count_own_copy(self) except -1
+    cdef int extend_lease(self) except -1
+    cdef int check_durable(self) except -1
     cdef int send_again(self, int position) except -1
     cdef int choose(self) except -1
     cdef int check_level(self) except -1

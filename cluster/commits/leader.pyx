@@ -12,6 +12,11 @@ Many entries are in flight. A follower logs them without gaps, so an entry is ch
 it, and proposers are answered in order. The entries that one batch of commands makes in the logs of several
 partitions share a frame and a record of the store (entries.pyx).
 
+With `appendfsync always` a copy counts when it is synced. An entry leaves while the leader syncs its own, so
+all syncs run side by side (waiting_frames.py). Applying it waits for no second sync, since the logs have it.
+So a complete entry stays in all logs until it is *durable*, when a majority has synced its data, too. A
+replica that loses that data finds the entry at its start (unapplied.py).
+
 An entry may flush a whole database (storage/flush_records.pxd). No command runs while that is in flight, so
 the next one finds the database empty in the store, with its scans and large collections.
 
@@ -25,13 +30,16 @@ Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algori
 Cowling, "Viewstamped Replication Revisited", 2012.
 """
 
+from functools import partial
+
 from cluster.bus.deadline cimport Deadline, Waits
 from cluster.bus.headers cimport AppendedHeader
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
-from cluster.bus.waits cimport swap_ending
+from cluster.bus.waits cimport FOR_FSYNC, THIS_NODE, charge, swap_ending
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPEND, APPENDED, APPLIED, APPLY, AT_ONCE, GAP, HIGHER_TERM, LOCAL_LOG, LOGGED, MAY_HAVE,
     NOTHING, RECOVERED, STORED, STRICT, UNCOUNTED, Frame, Header, complaint_in, make_frame, zero,
+    AFTER_NOTE, BEFORE_SYNC, HEARD, SYNC_NOTE, WANTS_HEARD,
 )
 from cluster.centre_relay.fanout cimport ask_replicas
 from cluster.commits.entries cimport BodyWriter, new_writer
@@ -56,14 +64,22 @@ from cluster.commits.votes import Role
 from cluster.errors import StoreError
 from cluster.quorum import levels, outcome
 from cluster.quorum.failure import Failure, as_failure, refusal
+from cluster.timing import timers
 
 cdef int SERIAL = levels.SERIAL
 cdef enum:
     WHOLE_MS = 50              # after a GAP, for the follower to get the bases of later patches
     WINDOW_BYTES = 3 << 20     # no command begins while more is in flight: a vote carries it in one frame
+    EARLY_BYTES_MAX = 1 << 20  # longer entries are complete only when durable, so that votes stay that short
 
 LEADER_LOST = Failure("NOQUORUM the leader of this key lost its majority while the command was in flight; "
                       "the write may still take effect")
+
+
+cdef struct Followers:         # positions in the plan of a frame's first entry
+    uint32_t asked
+    uint32_t applying          # each makes a majority with the leader, and applies the entries by itself
+    uint32_t urgent            # the one whose frames may not wait, or 0 for all
 
 
 cdef class Proposer:
@@ -93,7 +109,7 @@ cdef class Leader:
         self.settled = settled
         self.writes, self.env, self.roster = writes, writes.env, writes.roster
         self.log, self.level, self.notices = log, level, notices
-        self.queue, self.staged = [], {}
+        self.queue, self.staged, self.unsynced = [], {}, []
         writes.replica.staged[log.group] = self.staged
 
     @property
@@ -120,6 +136,10 @@ cdef class Leader:
         self.plan, self.need = plan, plan.need(self.level, True)
         self.voters = plan.near if self.log.is_local else plan.everywhere
         self.term, self.complete, self.lease_ms, self.resent = term, 0, 0, {}
+        self.durable, self.has_hurried = 0, False
+        self.awaits_promise = self.roster.defaults.wait_for_sync
+        if self.awaits_promise:
+            self.writes.commits.after_sync(partial(self.promise_is_synced, term))
         self.is_draining, self.is_recovering = False, bool(tail) or not all([
             self.need.met(1 << plan.mine | 1 << position) for position in range(plan.count)
             if self.voters >> position & 1 and position != plan.mine])
@@ -131,6 +151,13 @@ cdef class Leader:
                 raise
             if len(tail) > 1:
                 self.tie([change.key for change in tail if change.key[DATABASE_AT] < WHOLE])
+
+    def promise_is_synced(self, uint64_t term, failure):
+        """Until now a power cut could have taken this node's own vote, so no entry could leave."""
+        if term == self.term:
+            self.awaits_promise = failure is not None
+            self.is_draining |= failure is not None
+            self.advance()
 
     def establish(self):
         """Complete an entry in this term, then resign. Raises StoreError."""
@@ -153,8 +180,12 @@ cdef class Leader:
 
     def resign(self):
         self.log.note_resigned(self.term, self.log.count == 0)
-        self.notices[self.log.group] = self.plan, self.term, self.complete, self.log.count == 0
+        self.notices[self.log.group] = self.plan, self.term, self.durable, self.log.count == 0
         self.term = self.lease_ms = self.has_notice = 0
+        cdef Entry entry
+        while self.unsynced:
+            entry = self.unsynced.pop()
+            entry.check_level()
 
     # -- for commands -------------------------------------------------------------------------
 
@@ -162,7 +193,7 @@ cdef class Leader:
         """Return whether a command may begin."""
         return (self.leads() and not self.is_draining and not self.is_recovering and self.flush is None
                 and self.queued_bytes <= WINDOW_BYTES and self.env.broken_invariant is None
-                and not (self.is_awaited and self.election.pauses))
+                and not self.awaits_promise and not (self.is_awaited and self.election.pauses))
 
     def is_window_full(self):
         """Return whether so much is in flight that commands wait for that alone."""
@@ -217,6 +248,7 @@ cdef class Leader:
         if not self.holds_lease():
             entry = self.new_entry([])
             entry.add_reader(proposer)
+            entry.wants_heard = overlaps_syncs(self) and not (has_read_staged and self.queue)
             return propose([entry], self.level, 0, None)
         if not has_read_staged or not self.queue:
             return proposer.decided(self, COMMITTED, None)
@@ -268,9 +300,6 @@ cdef class Leader:
         self.queued_bytes += entry.size
         return 0
 
-    cdef int add_patch(self, Entry entry, Version change) except -1:
-        raise NotImplementedError
-
     cdef int advance(self) except -1:
         """Answer the proposers of all entries that have ended and have none before them."""
         cdef Entry entry
@@ -279,6 +308,7 @@ cdef class Leader:
                 self.fail()
                 break
             entry = self.queue.pop(0)
+            entry.check_durable()
             if entry.phase != CHOSEN or entry.head.index != self.complete + 1:
                 self.env.halt(f"entry {entry.head.index} of log {self.log.group} completes in phase "
                               f"{<int>entry.phase}, after entry {self.complete}")
@@ -287,19 +317,45 @@ cdef class Leader:
             entry.phase, self.complete, self.is_recovering = COMPLETE, entry.head.index, False
             self.unstage(entry)
             self.check_drained()
-            self.log.trim(self.term, self.complete)
+            self.retire(entry)
             if not self.log.is_local:
                 self.settled.note_complete(entry.plan, entry.proposed_hlc, has_spread_key(entry.changes))
             if self.queue and (<Entry>self.queue[0]).lacking:
                 self.resend_oldest()
-            if not self.queue and not self.has_notice:
-                self.notices[self.log.group], self.has_notice = None, True
             entry.check_level()
             entry.tell_readers(COMMITTED)
         if self.is_draining and self.leads() and not self.queue:
-            self.resign()
+            self.resign_when_done()
         if self.is_awaited:
             self.election.proceed()
+        return 0
+
+    cdef int retire(self, Entry complete) except -1:
+        """Take the next entry that is complete, or None, and let the durable ones leave the log. One that
+        will never be durable ends the term, and the next leader commits it again."""
+        cdef Entry entry
+        if complete is not None and (self.unsynced or not complete.is_durable):
+            self.unsynced.append(complete)
+        elif complete is not None:
+            self.durable = complete.head.index
+        while self.unsynced and (<Entry>self.unsynced[0]).is_durable:
+            entry = self.unsynced.pop(0)
+            self.durable = entry.head.index
+            entry.check_level()
+        self.is_draining |= bool(self.unsynced) and (<Entry>self.unsynced[0]).is_over
+        self.log.trim(self.term, self.durable)
+        if not self.queue and not self.has_notice:
+            self.notices[self.log.group], self.has_notice = None, True
+        return 0
+
+    cdef int resign_when_done(self) except -1:
+        """Resign once the complete entries are durable, since the term could not be closed before."""
+        if not self.unsynced or (<Entry>self.unsynced[0]).is_over:
+            self.resign()
+        elif not self.has_hurried:
+            self.has_hurried = True
+            self.writes.commits.hurry()
+            send_note(self, self.plan, 0, self.voters, 0)
         return 0
 
     cdef int unstage(self, Entry entry) except -1:
@@ -315,7 +371,6 @@ cdef class Leader:
         for key in entry.tied_keys or ():
             if self.writes.replica.tied.get(key) is entry:
                 del self.writes.replica.tied[key]
-        entry.companions = None
         return self.end_flush(entry) if entry is self.flush else 0
 
     cdef int check_drained(self) except -1:
@@ -372,6 +427,7 @@ cdef class Leader:
         cdef Entry entry
         if self.resent.get(position, 0) >= index:
             return self.resend_oldest()
+        self.resend_unsynced(position)
         for entry in self.queue:
             if entry.phase >= SENT and not entry.logged >> position & 1:
                 self.resent[position] = entry.head.index
@@ -385,6 +441,14 @@ cdef class Leader:
         cdef int position
         for position in range(entry.plan.count):
             if (entry.lacking & ~entry.logged) >> position & 1:
+                self.resend_unsynced(position)
+                entry.send_again(position)
+        return 0
+
+    cdef int resend_unsynced(self, int position) except -1:
+        cdef Entry entry
+        for entry in self.unsynced:
+            if not entry.logged >> position & 1:
                 entry.send_again(position)
         return 0
 
@@ -428,6 +492,8 @@ cdef class Entry(Course):
         cdef uint64_t granted_ms = length_in(
             (<const AppendedHeader*>&frame.header).granted_ms if frame.kind == APPENDED else 0)
         self.granted_ms = min(self.granted_ms or granted_ms, granted_ms)
+        if frame.kind == APPENDED and frame.header.status == HEARD:
+            return self.receive_heard(position)
         if frame.kind == APPENDED and frame.header.status != STORED:
             if frame.body_bytes and self.phase < CHOSEN and request.result == OPEN:
                 request.text = complaint_in(frame)
@@ -448,8 +514,20 @@ cdef class Entry(Course):
             self.logged |= 1 << position
             self.choose()
         if not request.is_blocked() and request.plan.since == frame.header.since:
+            if frame.header.flags & BEFORE_SYNC:
+                request.tally.unsynced |= request.tally.open & 1 << position
             self.leader.writes.receive(request, position, frame)
+        self.check_durable()
         return self.check_level()
+
+    cdef int receive_heard(self, int position) except -1:
+        """A majority that has heard of the entry has elected nobody else, so its read waits for no disk."""
+        self.heard |= 1 << position | self.leader.log.may_vote << self.plan.mine
+        if self.wants_heard and self.readers and self.need.met(self.heard):
+            self.wants_heard = False
+            self.extend_lease()
+            (<Proposer>self.readers.pop(0)).decided(self.leader, COMMITTED, None)
+        return 0
 
     cdef int receive_unapplied(self, int position, int status, bint may_have) except -1:
         """Take the answer of a follower that has only logged the entry, or not even that."""
@@ -489,6 +567,7 @@ cdef class Entry(Course):
         if self.is_applying():
             if not request.is_blocked():
                 writes.judge(request)
+            self.check_durable()
             return self.check_level()
         if request.result != OPEN:
             return writes.requests.forget(request) if tally.over() else 0
@@ -496,7 +575,7 @@ cdef class Entry(Course):
             if self.is_abandoned or tally.refused:
                 tally.open = 0
                 return writes.requests.finish(request, NO_QUORUM, refusal(f"MISCONF {request.text}"))
-            return self.send_synced() if tally.acks else 0
+            return 0
         if self.need.met(self.counted) or self.logged == self.voters:
             return self.choose()
         if self.logged != self.counted and self.leader.election.are_all(self.plan, self.need, self.logged):
@@ -512,19 +591,9 @@ cdef class Entry(Course):
     cdef bint is_unsent(self) except -1:
         return self.phase == STAGED and not self.is_abandoned and self.request.result == OPEN
 
-    cdef int send_synced(self) except -1:
-        """Send it now that the leader's copy is synced. One sync covers all its companions, and they hear of
-        that in order, so the last one sends them together."""
-        cdef Entry entry, last = self.companions[-1]
-        if last is not self and last.is_unsent():
-            return 0
-        cdef list synced = [entry for entry in self.companions
-                            if entry.is_unsent() and entry.request.tally.acks]
-        if len(synced) == len(self.companions):
-            return send(synced, body_of(synced))
-        for entry in synced:               # their requests are not numbered in a row
-            if entry.is_unsent():
-                send([entry], body_of([entry]))
+    cdef int count_own_copy(self) except -1:
+        self.logged |= 1 << self.plan.mine
+        self.counted |= self.leader.log.may_vote << self.plan.mine
         return 0
 
     cdef int send_again(self, int position) except -1:
@@ -532,7 +601,7 @@ cdef class Entry(Course):
         cdef uint32_t bit = 1 << position
         self.is_resent = True
         self.lacking &= ~bit
-        frame = frame_for(self, body_of([self]), self.need.met(self.counted | bit))
+        frame = frame_for(self, body_of([self]), AT_ONCE * self.need.met(self.counted | bit))
         if self.leader.roster.ask(self.plan.members[position], frame):
             self.exposed |= bit
             if self.phase < CHOSEN and not self.is_over:
@@ -551,27 +620,52 @@ cdef class Entry(Course):
                             f"although it is not chosen, or a follower has not confirmed it")
         self.keeping &= ~named
         if named:
-            ask_to_apply(self, named, b"")
+            ask_to_apply(self, named, b"", BEFORE_SYNC * self.is_early)
         if not patched or self.patches is None or leader.env.monotonic_ms < leader.whole_outside_until_ms:
             return positions & ~named
-        ask_to_apply(self, patched, with_patches(body_of([self]), [self]))
+        ask_to_apply(self, patched, with_patches(body_of([self]), [self]), 0)
         self.patches = None
         return positions & ~named & ~patched
 
     cdef int choose(self) except -1:
         cdef Leader leader = self.leader
+        cdef Tally tally = self.request.tally
+        cdef uint32_t mine = 1 << self.plan.mine
         if self.phase != SENT or not self.need.met(self.logged):
             leader.env.halt(f"entry {self.head.index} of log {self.head.group} is chosen in phase "
                             f"{<int>self.phase}, when {self.need.counted(self.logged)} of the "
                             f"{self.need.total} replicas that it needs have logged it")
         self.phase = CHOSEN
-        if leader.term == self.head.term:
-            leader.lease_ms = max(leader.lease_ms, self.began_ms + held_ms(length_in(self.granted_ms)))
+        self.extend_lease()
+        if not self.logged & mine:
+            tally.lose(mine)
+            leader.writes.commits.lags_until_ms = leader.env.monotonic_ms + timers.LAGGING_SYNC.near_ms
         if not self.size:
             return leader.writes.requests.finish(self.request, SUCCESS, None)
         if self.exposed:
             self.request.expose(PERHAPS_STORED)
+        if self.is_early:
+            tally.unsynced |= self.logged & mine
         return leader.writes.apply_chosen(self.request)
+
+    cdef int extend_lease(self) except -1:
+        cdef Leader leader = self.leader
+        if leader.term == self.head.term:
+            leader.lease_ms = max(leader.lease_ms, self.began_ms + held_ms(length_in(self.granted_ms)))
+        return 0
+
+    cdef int check_durable(self) except -1:
+        """Tell the leader when a complete entry has become durable, or never will."""
+        cdef Leader leader = self.leader
+        if self.is_durable or self.request is None or self.request.result != SUCCESS:
+            return 0
+        cdef Tally tally = self.request.tally
+        self.is_durable = not self.is_early or tally.need.met(tally.acks & ~tally.unsynced)
+        if self.phase == COMPLETE and leader.term == self.head.term and (self.is_durable or self.is_over):
+            leader.retire(None)
+            if leader.is_draining:
+                leader.advance()
+        return 0
 
     cdef int check_level(self) except -1:
         """Tell the proposer of a complete entry once its own level is met, which may be above a majority."""
@@ -592,7 +686,7 @@ cdef class Entry(Course):
                 if self.leader.env.monotonic_ms >= request.expires_ms:
                     return self.tell(UNKNOWN, outcome.timed_out(roster, request, True, self.level))
                 return self.tell(UNKNOWN, outcome.no_quorum(roster, request, True, self.level))
-        if self.is_over and not self.is_in_flight():
+        if self.is_over and not self.is_in_flight() and self not in self.leader.unsynced:
             self.request = None            # the garbage collector does not see a request's reference to it
         return 0
 
@@ -626,37 +720,28 @@ cdef class Entry(Course):
             self.leader.writes.ended(request)
         else:
             self.leader.writes.stop_counting(request)
+        self.check_durable()
         return self.check_level()
-
-
-cdef class Erasure(Course):
-    """Tells the proposers of erased entries when the leader's log has been synced, or that has failed."""
-
-    cdef Leader leader
-    cdef list proposers
-    cdef Outcome result
-    cdef object error
-
-    cdef int judge(self, Request request) except -1:
-        cdef Proposer proposer
-        for proposer in self.proposers:
-            proposer.decided(self.leader, self.result, self.error)
-        return 0
 
 
 cdef int defer_until_synced(Leader leader, list entries, Outcome result, object error) except -1:
     """Take over the proposers of erased entries. With `appendfsync always` a replica keeps its vote after a
     power failure, and that could bring the entries back. After a failed sync it has no vote."""
     cdef Entry entry
-    cdef Erasure erasure = Erasure.__new__(Erasure)
-    cdef Write request = Write.__new__(Write)
-    erasure.leader, erasure.proposers, erasure.result, erasure.error = leader, [], result, error
+    cdef list proposers = []
     for entry in entries:
         if entry.size and entry.proposer is not None:
-            erasure.proposers.append(entry.proposer)
+            proposers.append(entry.proposer)
             entry.proposer = None
-    request.course, request.plan, request.tally = erasure, leader.plan, Tally.__new__(Tally)
-    return leader.writes.commits.add(request) if erasure.proposers else 0
+    if proposers:
+        leader.writes.commits.after_sync(partial(tell_erased, leader, proposers, result, error))
+    return 0
+
+
+def tell_erased(Leader leader, list proposers, Outcome result, error, _failure):
+    cdef Proposer proposer
+    for proposer in proposers:
+        proposer.decided(leader, result, error)
 
 
 cdef int propose(list entries, int level, uint32_t timeout_ms, Proposer proposer) except -1:
@@ -694,10 +779,77 @@ cdef int propose(list entries, int level, uint32_t timeout_ms, Proposer proposer
         entry.leader.stage(entry)
     if not leader.roster.defaults.wait_for_sync:
         return send(entries, body)
-    for entry in entries:                  # the followers count the leader's copy, so that is synced first
+    if overlaps_syncs(leader):
+        return send_while_syncing(entries, body)
+    for entry in entries:
         entry.request.tally.ask(1 << entry.plan.mine)
-        entry.companions = entries
-        leader.writes.commits.add(entry.request)
+    leader.writes.commits.after_sync(partial(send_synced, entries))
+    return 0
+
+
+cdef inline bint overlaps_syncs(Leader leader) noexcept:
+    """Return whether entries leave before the leader's copy is synced."""
+    return leader.roster.defaults.wait_for_sync and leader.roster.defaults.overlaps_syncs and (
+        not leader.awaits_promise)
+
+
+def send_synced(list entries, failure):
+    """Send the entries that have waited for the sync of the leader's copy."""
+    cdef Entry entry
+    cdef list unsent = [entry for entry in entries if entry.is_unsent()]
+    for entry in unsent:
+        charge(&entry.request.deadline.waits, entry.leader.env, FOR_FSYNC, THIS_NODE)
+    if failure is None and len(unsent) == len(entries):
+        send(entries, body_of(entries))
+        return
+    for entry in entries:                  # their requests are not numbered in a row
+        if failure is None and entry.is_unsent():
+            send([entry], body_of([entry]))
+        elif entry.request is not None:
+            refuse_own_copy(entry, failure)
+
+
+def count_synced(list entries, uint32_t waiting, uint32_t urgent, failure):
+    """Count the leader's copy of entries that have left, and tell the followers that are `waiting` for it."""
+    cdef Entry entry, first = entries[0]
+    for entry in entries:
+        if failure is not None or entry.is_abandoned or entry.request is None:
+            waiting = 0
+    if waiting:
+        send_note(first.leader, first.plan, first.request.id, waiting, urgent)
+    for entry in entries:
+        if entry.phase != SENT or entry.is_over:
+            continue
+        if failure is not None or entry.is_abandoned:
+            refuse_own_copy(entry, failure)
+            continue
+        charge(&entry.request.deadline.waits, entry.leader.env, FOR_FSYNC, THIS_NODE)
+        entry.count_own_copy()
+        entry.request.tally.lose(1 << entry.plan.mine)
+        entry.judge(entry.request)
+
+
+cdef int refuse_own_copy(Entry entry, object failure) except -1:
+    if entry.request.result == OPEN:
+        entry.request.text = failure
+    entry.request.tally.refuse(1 << entry.plan.mine)
+    return entry.judge(entry.request)
+
+
+cdef int send_note(Leader leader, Plan plan, uint64_t request, uint32_t positions, uint32_t urgent) except -1:
+    """Tell followers that the frame of a request is synced here. Without a request, ask them for a sync."""
+    cdef Header header
+    cdef int position
+    zero(&header)
+    header.request, header.sent_hlc = request, leader.env.clock.last
+    frame = make_frame(SYNC_NOTE, &header, b"", 0, b"", 0)
+    for position in range(plan.count):
+        if position == plan.mine or not positions >> position & 1:
+            continue
+        if urgent and not urgent >> position & 1:
+            leader.env.send_soon(plan.members[position], frame)
+        else:
+            leader.env.send(plan.members[position], frame)
     return 0
 
 
@@ -738,34 +890,67 @@ cdef Py_ssize_t add_patches(Entry entry, list values, Py_ssize_t taken) except -
 
 
 cdef int send(list entries, bytes body) except -1:
-    """Send entries to the followers. Those that have stopped answering are left out if the others suffice: an
-    entry that they may have logged could not be taken back."""
+    """Send entries whose copy at the leader counts already."""
     cdef Entry entry, first = entries[0]
-    cdef Plan plan = first.plan
-    cdef Roster roster = first.leader.roster
-    cdef uint32_t mine = 1 << plan.mine, asked = 0, applying = 0
-    cdef int position
     for entry in entries:
         entry.request.tally.begin()
-        entry.phase, entry.logged = SENT, 1 << entry.plan.mine
-        entry.counted = entry.logged if entry.leader.log.may_vote else 0
-    for position in range(plan.count):
-        asked |= roster.is_responsive(plan.members[position]) << position
-    if not first.need.met(asked & ~mine | first.counted):
-        asked = first.voters
-    cdef uint32_t urgent = urgent_follower(entries, asked & ~mine)
-    asked &= first.voters & ~mine
-    for position in range(plan.count):
-        if asked >> position & 1 and first.need.met(first.counted | 1 << position):
-            applying |= 1 << position
-    if asked:
-        body = with_patches(body, entries)
-    if applying:
-        ask_to_log(entries, frame_for(first, body, True), applying, urgent)
-    if asked & ~applying:
-        ask_to_log(entries, frame_for(first, body, False), asked & ~applying, urgent)
+        entry.phase = SENT
+        entry.count_own_copy()
+    send_to(entries, body, followers_for(entries, first.counted, True), AT_ONCE, 0)
     for entry in entries:
         entry.judge(entry.request)
+    return 0
+
+
+cdef int send_while_syncing(list entries, bytes body) except -1:
+    """Send entries whose copy at the leader counts only after its next sync."""
+    cdef Entry entry, first = entries[0]
+    cdef Leader leader = first.leader
+    cdef bint is_early = (first.level in (leader.level, SERIAL) and first.plan.cohort != 0
+                          and not leader.is_recovering and leader.flush is None
+                          and len(body) <= EARLY_BYTES_MAX)
+    for entry in entries:
+        entry.request.tally.ask(1 << entry.plan.mine)
+        entry.phase, entry.is_early = SENT, is_early and entry.size != 0
+    cdef Followers followers = followers_for(entries, leader.log.may_vote << first.plan.mine,
+                                             leader.env.monotonic_ms >= leader.writes.commits.lags_until_ms)
+    send_to(entries, body, followers, AFTER_NOTE | BEFORE_SYNC * is_early, WANTS_HEARD * first.wants_heard)
+    leader.writes.commits.after_sync(partial(count_synced, entries, followers.applying, followers.urgent))
+    return 0
+
+
+cdef Followers followers_for(list entries, uint32_t own, bint may_apply) except *:
+    """Choose who gets entries. `own` is the leader's position, if it has a vote. Followers that have stopped
+    answering are left out if the others suffice: an entry that they may have logged could not be taken
+    back."""
+    cdef Entry first = entries[0]
+    cdef Plan plan = first.plan
+    cdef Followers followers = Followers(0, 0, 0)
+    cdef uint32_t mine = 1 << plan.mine
+    cdef int position
+    for position in range(plan.count):
+        followers.asked |= first.leader.roster.is_responsive(plan.members[position]) << position
+    if not first.need.met(followers.asked & ~mine | own):
+        followers.asked = first.voters
+    if may_apply:
+        followers.urgent = urgent_follower(entries, followers.asked & ~mine, own)
+    followers.asked &= first.voters & ~mine
+    for position in range(plan.count if may_apply else 0):
+        if followers.asked >> position & 1 and first.need.met(own | 1 << position):
+            followers.applying |= 1 << position
+    return followers
+
+
+cdef int send_to(list entries, bytes body, Followers followers, uint8_t applying_flags,
+                 uint8_t flags) except -1:
+    cdef uint32_t logging = followers.asked & ~followers.applying
+    if followers.asked:
+        body = with_patches(body, entries)
+    if followers.applying:
+        ask_to_log(entries, frame_for(entries[0], body, applying_flags | flags), followers.applying,
+                   followers.urgent)
+    if logging:
+        ask_to_log(entries, frame_for(entries[0], body, flags), logging, followers.urgent)
     return 0
 
 
@@ -786,7 +971,7 @@ cdef int ask_to_log(list entries, bytes frame, uint32_t positions, uint32_t urge
     return 0
 
 
-cdef uint32_t urgent_follower(list entries, uint32_t followers) except? 0:
+cdef uint32_t urgent_follower(list entries, uint32_t followers, uint32_t own) except? 0:
     """Return the one of the `followers` that gets entries at once (requests/spares.pyx), or 0 if all do.
 
     Entries with several versions stay with one follower, which then has no backlog to work through first.
@@ -798,7 +983,7 @@ cdef uint32_t urgent_follower(list entries, uint32_t followers) except? 0:
     cdef uint32_t readers = spares.readers(plan)
     cdef int position, origin = plan.position(roster.last_origin)
     cdef bint is_lone = len(entries) + len(first.changes) <= 2, is_frequent = spares.count_write()
-    if is_lone and not (is_frequent and first.size and not roster.defaults.wait_for_sync):
+    if is_lone and not (is_frequent and first.size and spares.are_possible()):
         return 0
     if first.level != first.leader.level or first.began_ms < roster.handover_ms or bits(readers) > 1:
         return 0
@@ -807,7 +992,7 @@ cdef uint32_t urgent_follower(list entries, uint32_t followers) except? 0:
             return 0
     followers = spares.candidates(plan, followers & (readers or plan.everywhere))
     for position in range(plan.count):
-        if not first.need.met(first.counted | 1 << position):
+        if not first.need.met(own | 1 << position):
             followers &= ~(1 << position)
     if is_lone:
         first.request.urgent = spares.next_urgent(plan, followers)
@@ -817,14 +1002,14 @@ cdef uint32_t urgent_follower(list entries, uint32_t followers) except? 0:
     return followers & (~followers + 1)
 
 
-cdef int ask_to_apply(Entry entry, uint32_t positions, bytes body) except -1:
+cdef int ask_to_apply(Entry entry, uint32_t positions, bytes body, uint8_t flags) except -1:
     cdef Write request = entry.request
     cdef Header header
     zero(&header)
     header.request, header.sent_hlc = request.id, entry.leader.env.clock.last
     header.hlc, header.since = request.hlc, entry.plan.since
     header.actor, header.annotation = entry.head.term, entry.head.index
-    header.flags = LOCAL_LOG * entry.leader.log.is_local
+    header.flags = flags | LOCAL_LOG * entry.leader.log.is_local
     frame = make_frame(APPLY, &header, request.key, 2, body, len(body))
     return request.tally.ask(ask_replicas(entry.leader.roster, entry.plan, positions, frame, False))
 
@@ -871,7 +1056,7 @@ cdef bytes body_of(list entries):
         size += entry.size
     cdef BodyWriter writer = new_writer(len(entries), size)
     for entry in entries:
-        entry.head.complete = entry.leader.complete
+        entry.head.complete = entry.leader.durable
         writer.add(&entry.head, entry.changes)
     return writer.finish()
 
@@ -884,12 +1069,12 @@ cdef bytes with_patches(bytes body, list entries):
     return body
 
 
-cdef bytes frame_for(Entry first, bytes body, bint at_once):
+cdef bytes frame_for(Entry first, bytes body, uint8_t flags):
     """Return the APPEND frame of a body. The requests of its entries are numbered from that of the first."""
     cdef Header header
     zero(&header)
     header.request, header.sent_hlc = first.request.id, first.leader.env.clock.last
-    header.flags = AT_ONCE * at_once | RECOVERED * first.leader.is_recovering
+    header.flags = flags | RECOVERED * first.leader.is_recovering
     if first.leader.roster.farthest_ms and not first.leader.log.is_local:
         header.timeout_ms = first.leader.writes.leases.holder.held[first.plan.partition].length_ms
     return make_frame(APPEND, &header, first.request.key, 2, body, len(body))

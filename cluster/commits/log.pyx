@@ -33,6 +33,8 @@ from cluster.commits.entries import join_entries, split_entries, tail_versions, 
 from cluster.commits.entries cimport open_body, take_entry
 from cluster.errors import StoreError
 from cluster.leases.grants cimport UNDECIDED
+from cluster.placement.keys cimport DATABASE_AT, is_item_database
+from cluster.storage.flush_records cimport is_flush_key
 from cluster.versions.dating import earliest_hlc
 from cluster.versions.fields cimport Input
 from cluster.versions.row cimport Row
@@ -351,6 +353,13 @@ cdef class ReplicaLog:
     def tail(self):
         """Return the records of the entries in order, as one parcel."""
         return b"".join([self.records_of(at) for at in range(self.count)])
+
+    def writes(self):
+        """Return the set of (stored key, latest timestamp) of the versions in the entries. A head stands for
+        its items, and a flush is left out."""
+        return {(version.key, version.newest_hlc) for version in tail_versions(self.tail())
+                if not (is_item_database(version.key[DATABASE_AT])
+                        or is_flush_key(version.key, len(version.key)))}
 
     def tail_bytes(self):
         """Return at least the length of `tail()`."""

@@ -14,6 +14,7 @@ cdef class CommitLogs(FrameHandler):
     cdef Slots slots
     cdef readonly KeptEntries kept
     cdef readonly object readiness
+    cdef readonly object waiting_frames, unapplied
     cdef readonly dict leaders             # group -> Leader, which has the ReplicaLog and the Election
     cdef list by_group                     # the same, with None for the logs that were never used
     cdef dict notices                      # see Leader
@@ -33,3 +34,4 @@ cdef class CommitLogs(FrameHandler):
     cpdef bint has_majority(self, Plan plan, int level) except -1
     cdef Leader leader_of(self, int group)
     cdef int receive_answers(self, int member, Frame frame) except -1
+    cdef int receive_synced(self, int member, const Frame* frame) except -1

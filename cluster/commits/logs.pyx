@@ -19,7 +19,8 @@ from struct import Struct
 from cluster.bus.headers cimport AppendedHeader, VoteHeader, take_header
 from cluster.bus.roster cimport has_local_log, is_logged_level
 from cluster.bus.transfer cimport transfer_ms
-from cluster.bus.wire cimport APPEND, APPENDED, APPLY, COMPLETED, DISK_FULL, LOCAL_LOG, VOTE
+from cluster.bus.wire cimport (
+    APPEND, APPENDED, APPLY, COMPLETED, DISK_FULL, LOCAL_LOG, SYNC_NOTE, SYNCED, VOTE)
 from cluster.commits.follower cimport receive_entries
 from cluster.commits.leader cimport Entry
 from cluster.commits.log cimport group_of, member_in
@@ -39,15 +40,17 @@ from cluster.commits.log import read_terms
 from cluster.commits.local_logs import LocalLogs
 from cluster.commits.readiness import Readiness
 from cluster.commits.seen_window import SeenWindow
+from cluster.commits.unapplied import UnappliedEntries
 from cluster.commits.voter import Voter
 from cluster.commits.votes import Role
+from cluster.commits.waiting_frames import WaitingFrames
 from cluster.errors import StoreError
 from cluster.quorum import levels
 from cluster.timing import timers
 
 cdef int QUORUM = levels.QUORUM, LOCAL_QUORUM = levels.LOCAL_QUORUM
 
-NOTICE = Struct("<IQQB")       # group, term, the last complete index, the state of the term
+NOTICE = Struct("<IQQB")       # group, term, the last durable index, the state of the term
 GOING_ON, OVER, CLOSED = range(3)          # a closed term is over, and has left no entry undecided
 SWEEP_MS = 200
 # A follower keeps a slot until it knows that all its entries are complete. With many logs that takes a
@@ -68,14 +71,17 @@ cdef class CommitLogs(FrameHandler):
         coordinator.leases.grantor.fence = Fence(self)
         self.full_disks = FullDisks(coordinator, self.leaders)
         self.kept, self.readiness = KeptEntries(coordinator), Readiness(self)
+        self.waiting_frames = WaitingFrames(coordinator.env, coordinator.commits)
+        self.unapplied = UnappliedEntries(self)
 
     def use_plans(self, list plans, bint has_lost_disk):
         """Go by these plans. A leader that was elected under another one finishes its entries and resigns.
         `has_lost_disk` says that this node's store has replaced one that held promises."""
         cdef Plan plan
         cdef Leader leader
+        cdef bint is_start = self.slots is None
         self.has_lost_disk = has_lost_disk
-        if self.slots is None:
+        if is_start:
             self.slots = Slots(self.coordinator.env, self.roster.slot_shift)
             self.by_group = [None] * group_of(len(plans), False)
             self.coordinator.replica.staged = self.by_group.copy()
@@ -90,6 +96,8 @@ cdef class CommitLogs(FrameHandler):
                     self.watched.setdefault(group, None)
         for group in sorted({*self.slots.found, *self.local_logs.groups}):
             self.leader_of(group)
+        if is_start and self.roster.defaults.wait_for_sync:
+            self.unapplied.find()
         for group, leader in list(self.leaders.items()):
             plan = plans[leader.log.partition]
             if self.is_ending(group, plan):
@@ -190,6 +198,8 @@ cdef class CommitLogs(FrameHandler):
         cdef uint64_t now_ms = self.coordinator.env.monotonic_ms
         for election in list(self.campaigns):
             election.tick()
+        if self.coordinator.replica.unapplied is not None:
+            self.unapplied.tick()
         if now_ms >= self.sweep_ms and self.slots is not None:
             self.sweep_ms = now_ms + SWEEP_MS
             self.send_notices()
@@ -216,7 +226,7 @@ cdef class CommitLogs(FrameHandler):
         for group, resigned in self.notices.items():
             leader, has_resigned = self.leaders[group], resigned is not None
             leader.has_notice = False
-            plan, term, complete, is_closed = resigned or (leader.plan, leader.term, leader.complete, False)
+            plan, term, complete, is_closed = resigned or (leader.plan, leader.term, leader.durable, False)
             state = CLOSED if is_closed else OVER if has_resigned else GOING_ON
             if has_resigned:               # entries may have stayed behind
                 self.watched.setdefault(group, None)
@@ -300,6 +310,14 @@ cdef class CommitLogs(FrameHandler):
             return receive_entries(self, member, link, frame)
         if frame.kind == APPLY:
             return self.kept.receive(member, link, frame)
+        if frame.kind == SYNC_NOTE:
+            if frame.header.request:
+                self.waiting_frames.receive_note((member, frame.header.request))
+            else:                          # the leader wants to resign
+                self.coordinator.commits.hurry()
+            return 0
+        if frame.kind == APPENDED and frame.header.status == SYNCED:
+            return self.receive_synced(member, frame)
         if frame.kind == APPENDED:
             return self.receive_answers(member, frame[0])
         plan = self.roster.plan_of(frame.key)
@@ -359,6 +377,21 @@ cdef class CommitLogs(FrameHandler):
             first = stop
         if self.answered_bytes >= NOTICE_AFTER_BYTES:
             self.send_notices()
+        return 0
+
+    cdef int receive_synced(self, int member, const Frame* frame) except -1:
+        """A follower has synced the data of several entries in a row, which it had acknowledged before."""
+        cdef Request request
+        cdef AppendedHeader header
+        cdef uint64_t number
+        cdef int position
+        take_header(&header, frame)
+        for number in range(header.request, header.request + header.entries):
+            request = self.coordinator.requests.find(number)
+            if request is not None and request.tally.unsynced and request.plan.since == header.since and (
+                    (position := request.plan.position(member)) >= 0):
+                request.tally.unsynced &= ~(1 << position)
+                request.course.judge(request)
         return 0
 
 

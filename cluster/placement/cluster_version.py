@@ -16,3 +16,6 @@ store stays readable for good. Decision 0048 has the reasons.
 FIRST = 1                      # the oldest whose folders open; documents that name no version have it
 OLDEST = 5                     # that a node speaks: that of the release before
 NEWEST = 6                     # with which new clusters begin
+
+# What waits for version 6 (release 0.7.0).
+OVERLAPPED_SYNCS = 6           # entries and paired writes that are answered before a sync

@@ -7,7 +7,7 @@ from libc.stdint cimport uint32_t
 cdef class Tally:
     cdef readonly Need need
     cdef readonly uint32_t open, acks, refused, older, beside, fenced
-    cdef readonly uint32_t bound
+    cdef readonly uint32_t bound, heard, unsynced
     cdef readonly uint32_t hint_open, hinted, own_hints
     cpdef bint enough(self) noexcept
     cpdef bint hopeful(self) noexcept
@@ -17,4 +17,5 @@ cdef class Tally:
     cpdef int take(self, uint32_t positions) noexcept
     cpdef int refuse(self, uint32_t positions) noexcept
     cpdef int lose(self, uint32_t positions) noexcept
+    cpdef int lose_unsynced(self, uint32_t positions) noexcept
     cpdef int begin(self) noexcept

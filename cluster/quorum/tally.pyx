@@ -9,6 +9,8 @@ Each field is a set of replicas, by their position in the plan, a bit each:
     beside      has taken it next to a version that its writer had not seen
     fenced      goes by a newer plan, and did nothing
     bound       have answered, but count only when others have heard of the write, whom they name (leases.pyx)
+    heard       has the write in memory, and acknowledges it after its sync
+    unsynced    has acknowledged an entry that is synced in its commit log, but not yet in its data
     hint_open   a stand-in was asked to keep a hint for it, and has not answered yet
     hinted      a stand-in keeps one
     own_hints   of these: this node itself, as soon as its log has it
@@ -44,7 +46,7 @@ cdef class Tally:
 
     cpdef bint over(self) noexcept:
         """Whether nobody owes an answer any more."""
-        return self.open == 0 and self.hint_open == 0
+        return self.open == 0 and self.hint_open == 0 and self.unsynced == 0
 
     cpdef uint32_t missing(self, uint32_t everywhere) noexcept:
         """Who of these has not got the write, and no hint or newer one either."""
@@ -69,8 +71,15 @@ cdef class Tally:
         self.open &= ~positions
         return 0
 
+    cpdef int lose_unsynced(self, uint32_t positions) noexcept:
+        """They will not say that their data is synced, so they may lack the write after all."""
+        self.acks &= ~(positions & self.unsynced)
+        self.unsynced &= ~positions
+        return 0
+
     cpdef int begin(self) noexcept:
         """Count from the beginning: another round, another stamp, another plan."""
         self.open = self.acks = self.refused = self.older = self.beside = self.fenced = self.bound = 0
         self.hint_open = self.hinted = self.own_hints = 0
+        self.heard = self.unsynced = 0
         return 0

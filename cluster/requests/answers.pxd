@@ -3,6 +3,7 @@ from cluster.bus.roster cimport Roster
 from cluster.bus.wire cimport Frame, Header
 from cluster.environment cimport Environment
 from cluster.leases.leases cimport Leases
+from cluster.requests.commits cimport Commits
 from cluster.requests.sweeps cimport SweepHolds
 from cluster.settling.settled cimport Settled
 from cluster.storage.replica cimport Replica
@@ -14,6 +15,7 @@ cdef class Answers:
     cdef Roster roster
     cdef Environment env
     cdef Replica replica
+    cdef Commits commits
     cdef Leases leases
     cdef Settled settled
     cdef SweepHolds sweep_holds

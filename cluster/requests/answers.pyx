@@ -16,6 +16,7 @@ from cluster.bus.wire cimport (
     ACKNOWLEDGE, ANNOUNCES, APPLIED, AWAITED, BESIDE, BUNDLE, DRIFTED, EXECUTE, HINT, HINTED, INSISTS, INTENT,
     LAST_ROUND, MISSED, NOTHING, PASSES_PINS, QUIET, READ, REFUSED, REPLY, SAME, STALE, STRICT, SUPERSEDED,
     SWEEP, TOMBSTONE, VERSION, VOUCHED, WRITE, Header, make_frame, row_in, take_frame, versions_in, zero,
+    BEFORE_SYNC,
 )
 from cluster.errors import StoreError
 from cluster.leases.bypasses cimport BYPASSED
@@ -37,6 +38,7 @@ from cluster.branches import reached
 from cluster.placement.keys import hint_key
 from cluster.quorum import levels
 from cluster.requests.comparing import ComparisonAnswer
+from cluster.storage.replica import Unapplied
 from cluster.versions.state import DamagedState
 
 cdef int QUORUM = levels.QUORUM
@@ -45,7 +47,9 @@ cdef int QUORUM = levels.QUORUM
 cdef class Answers:
     """`again(member, link, bytes)` takes a frame that had to wait for the disk."""
 
-    def __init__(self, Settled settled, Leases leases, SweepHolds sweep_holds, behind, again):
+    def __init__(self, Settled settled, Leases leases, SweepHolds sweep_holds, Commits commits, behind,
+                 again):
+        self.commits = commits
         self.settled, self.leases, self.sweep_holds = settled, leases, sweep_holds
         self.roster, self.env, self.clock = settled.roster, settled.roster.env, settled.clock
         self.replica, self.behind, self.again = settled.replica, behind, again
@@ -221,6 +225,9 @@ cdef class Answers:
             else:
                 answer = self.replica.read(frame.key, <uint32_t>frame.key_bytes, &row)
         except StoreError as error:
+            if type(error) is Unapplied and self.replica.await_entries(
+                    partial(self.again, member, link, copy_of(frame))):
+                return 0
             header.status = REFUSED
             text = str(error).encode()
             return self.env.answer(link, make_frame(
@@ -272,6 +279,9 @@ cdef class Answers:
         header.request, header.sent_hlc = frame.header.request, self.clock.last
         header.hlc, header.newest_hlc, header.status = frame.header.hlc, newest_hlc, status
         header.since, header.actor = frame.header.since, self.replica.newest_actor if status == MISSED else 0
+        if frame.kind == BUNDLE and frame.header.flags & BEFORE_SYNC:
+            header.flags |= BEFORE_SYNC
+            self.commits.confirm_after_sync(link, header.request, 1, header.since)
         return self.env.answer(link, make_frame(
             ACKNOWLEDGE, <Header*>&header, b"", 0, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)))
 

@@ -10,6 +10,9 @@ write before any other does, which keeps it in order with the commands that run 
     forwarded   asked -> first -> asked, third -> first -> asked      six frames, two round trips
     paired      asked -> first -> asked -> third -> asked             four frames, one round trip
 
+With `appendfsync always` the first replica answers before its sync, and acknowledges the write after it. So
+the two sync side by side, for one frame more.
+
 The first replica does not pair while a write of its own of that key is under way: the paired one could
 overtake it, and then it would be stamped again.
 
@@ -24,11 +27,12 @@ The coordinator of a *delegated* write (overtaking.pyx) may stamp it again until
 not taken over from then on, and neither are the writes of its key that follow it in a pipeline.
 """
 
+from cluster.bus.defaults cimport Defaults
 from cluster.bus.headers cimport AckHeader, clear_header, take_header
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, PAIRED, SUCCESS
 from cluster.bus.wire cimport (
     DEFINITE, DELEGATED, FORWARD, ONCE, OUTCOME, SLOPPY, STRICT, TOMBSTONE, WAS_MISSED, Header,
-    complaint_in, make_frame, row_in,
+    complaint_in, make_frame, row_in, ACKNOWLEDGE, APPLIED, BEFORE_SYNC,
 )
 from cluster.errors import StoreError
 from cluster.leases.grantor cimport Round
@@ -203,9 +207,10 @@ cdef class BlindWrites(Course):
     # -- as a pair ----------------------------------------------------------------------------
 
     cdef bint may_pair(self, Write request, int member) except -1:
-        """With `appendfsync always` the two would sync one after the other."""
+        """The two must not sync one after the other."""
         cdef Plan plan = request.plan
-        return (plan.may_lease and not self.requests.defaults.wait_for_sync
+        cdef Defaults defaults = self.requests.defaults
+        return (plan.may_lease and (defaults.overlaps_syncs or not defaults.wait_for_sync)
                 and request.tally.need.met(plan.near & (1 << plan.mine | 1 << plan.position(member)))
                 and self.writes.has_newest_plan(request))
 
@@ -248,7 +253,12 @@ cdef class BlindWrites(Course):
             frame.key, frame.key_bytes,
             Round(member, frame.header.level, row.hlc, 0, 0, frame.header.flags & ONCE != 0), &left_ms)
         header.lease_left_ms = left_ms
+        if self.requests.defaults.wait_for_sync and self.requests.defaults.overlaps_syncs:
+            header.flags = BEFORE_SYNC
         self.env.answer(link, make_frame(OUTCOME, <Header*>&header, b"", 0, b"", 0))
+        if header.flags:
+            header.flags, header.status, header.since = 0, APPLIED, plan.since
+            self.env.answer(link, make_frame(ACKNOWLEDGE, <Header*>&header, b"", 0, b"", 0))
         return True
 
     cdef int go_on_paired(self, Write request, const Frame* frame) except -1:

@@ -18,7 +18,7 @@ from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPEND, APPENDED, APPLY, BUNDLE, COMPARE, COMPARED, COMPLETED, CONSULT, CONSULTED,
     DISK_FULL, EXECUTE, FORWARD, GAPS, GAPS_ARE, GRANTED, LEASE, LOAD, NOT_BEGUN, OUTCOME, READ, REPLY,
     SETTLED, SETTLED_YET, STANDING, VERSION, VOTE, VOTED, WRITE, RELAYED, RELAY_REPORT, check_frame,
-    take_frame,
+    take_frame, SYNC_NOTE,
 )
 from cluster.bus.work cimport NO_WORK
 from cluster.leases.gaps cimport Gaps
@@ -69,7 +69,7 @@ cdef class Coordinator:
 
     def __init__(self, Environment env, Replica replica):
         self.env, self.replica, self.clock = env, replica, env.clock
-        self.pace, self.behind, self.defaults = Pace(env.busy_share), Behind(env), Defaults()
+        self.pace, self.behind, self.defaults = Pace(env.busy_share), Behind(env), env.defaults
         self.roster, self.commits = Roster(env, self.defaults), Commits(env, self.defaults)
         self.roster.centre_relay = CentreRelay(env, self.roster, self.receive_bytes)
         self.requests = Requests(env, self.roster, self.defaults, self.behind)
@@ -84,7 +84,8 @@ cdef class Coordinator:
         self.writes.arbiter = Overtaking(self.blind)
         self.sweeps = Sweeps(self.requests, self.settled, self.commits)
         self.remote = RemoteCommands(self.requests)
-        self.answers = Answers(self.settled, self.leases, self.sweeps.holds, self.behind, self.receive_bytes)
+        self.answers = Answers(self.settled, self.leases, self.sweeps.holds, self.commits, self.behind,
+                               self.receive_bytes)
 
     def use_parts(self, hints, repairer, journal):
         """What else a node has: who keeps hints, who repairs replicas, who notes what lost."""
@@ -241,7 +242,7 @@ cdef class Coordinator:
             if kind == VOTED or kind == APPENDED:
                 self.roster.silence.answered(member)
             return self.logs.receive(member, link, frame)
-        if kind == DISK_FULL:
+        if kind == DISK_FULL or kind == SYNC_NOTE:
             return self.logs.receive(member, link, frame)
         if kind == CONSULT:
             return self.consulting.receive_questions(link, frame)

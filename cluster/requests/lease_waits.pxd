@@ -19,4 +19,4 @@ cdef void release_acks(Write request) noexcept
 
 cdef inline uint32_t heard_by(Tally tally) noexcept:
     """Return the replicas that have heard of a write, whatever their answer was."""
-    return tally.acks | tally.refused | tally.older | tally.beside
+    return tally.acks | tally.refused | tally.older | tally.beside | tally.heard

@@ -277,9 +277,10 @@ cdef class Requests:
             position = request.plan.position(member)
             if position < 0:
                 request.course.outsider_lost(request, member)
-            elif request.tally.open & (1 << position):
+            elif (request.tally.open | request.tally.unsynced) & (1 << position):
                 charge_member(self.roster, request, member)
                 request.tally.lose(1 << position)
+                request.tally.lose_unsynced(1 << position)
                 if request.result == OPEN:
                     request.course.judge(request)
                 elif request.tally.open == 0:
@@ -429,10 +430,11 @@ cdef class Requests:
         text = request.course.give_up(request) if request.result == OPEN else None
         if isinstance(request, StampedRequest):
             heard_until_ms = (<StampedRequest>request).heard_until_ms
-        if request.tally.open and now_ms < heard_until_ms:
+        if request.tally.open | request.tally.unsynced and now_ms < heard_until_ms:
             self.await_expiry(request, heard_until_ms - now_ms)
         else:
             request.tally.open = request.tally.hint_open = 0
+            request.tally.lose_unsynced(request.tally.unsynced)
             request.unblock(self.env)
             self.forget(request)
         if text is not None:

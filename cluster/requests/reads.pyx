@@ -43,6 +43,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
 from cluster.placement.keys import hint_key
 from cluster.quorum import levels, outcome
+from cluster.storage.replica import Unapplied
 from cluster.versions.state import DamagedState, from_record, merge, to_record
 
 cdef int SERIAL = levels.SERIAL
@@ -329,9 +330,11 @@ cdef class Reads(Course):
             if answer == PENDING:
                 self.wait_for_disk(request)
         except StoreError as error:
-            request.tally.refuse(bit)
-            request.text = str(error)
-            return 0
+            if type(error) is not Unapplied or not self.replica.await_entries(partial(self.go_on, request)):
+                request.tally.refuse(bit)
+                request.text = str(error)
+                return 0
+            answer = PENDING
         if answer == PENDING:
             request.loading |= bit
             request.tally.ask(bit)

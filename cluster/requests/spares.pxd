@@ -12,6 +12,7 @@ cdef class Spares:
     cdef uint64_t written_ms                   # of the last write that was counted
     cdef uint64_t credit_ms                    # rises while writes come often, and falls with time
     cdef uint64_t[MEMBERS_MAX] late_until_ms   # until then a member is urgent only if the others are late too
+    cdef bint are_possible(self) noexcept
     cdef bint count_write(self) noexcept
     cdef uint32_t readers(self, Plan plan) noexcept
     cdef uint32_t candidates(self, Plan plan, uint32_t positions) noexcept

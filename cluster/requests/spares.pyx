@@ -21,6 +21,7 @@ cdef enum:
     ROLE_MS = 2
     LATE_MS = 2
     LATE_MEMORY_MS = 250
+    QUICK_SYNC_USEC_MAX = 1000
 
 
 cdef class Spares:
@@ -28,6 +29,10 @@ cdef class Spares:
 
     def __init__(self, Grantor grantor):
         self.grantor, self.roster = grantor, grantor.roster
+
+    cdef bint are_possible(self) noexcept:
+        """Where writes wait for slow syncs, all replicas get them at once, so that the quickest counts."""
+        return not self.roster.defaults.wait_for_sync or self.roster.env.sync_usec <= QUICK_SYNC_USEC_MAX
 
     cdef bint count_write(self) noexcept:
         """Count a write, or the entries of one frame, and return whether such are frequent."""
@@ -72,12 +77,13 @@ cdef class Spares:
     cdef uint32_t of_write(self, Write request, uint32_t positions) noexcept:
         """Return the spares among the replicas that lack a write which this one has just taken.
 
-        A write that needs no other replica has none, since it would stay without a second copy for longer.
-        Neither has one that waits for syncs, of which the quicker shall count."""
+        A write that needs no other replica has none, since it would stay without a second copy for
+        longer."""
         cdef Plan plan = request.plan
         cdef Tally tally = request.tally
-        cdef uint32_t taken = tally.acks | 1 << plan.mine, awaited = awaited_by(request) & positions
-        if plan.partition < 0 or not positions or self.roster.defaults.wait_for_sync:
+        cdef uint32_t taken = tally.acks | tally.heard | 1 << plan.mine
+        cdef uint32_t awaited = awaited_by(request) & positions
+        if plan.partition < 0 or not positions or not self.are_possible():
             return 0
         if not self.count_write() or (tally.need.met(taken) and bits(taken) == 1):
             return 0

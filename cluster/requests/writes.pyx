@@ -24,6 +24,7 @@ from cluster.bus.waits cimport FOR_DISK_READ, FOR_LOCK, begin_wait, end_wait
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, DELEGATED, HINTED, MISSED, ONCE, OUTCOME, PASSES_PINS,
     SOLE, STRICT, SUPERSEDED, TOMBSTONE, WRITE, Frame, Header, bundle_body, complaint_in, make_frame,
+    BEFORE_SYNC,
 )
 from cluster.centre_relay.fanout cimport ask_replicas
 from cluster.errors import StoreError
@@ -209,6 +210,11 @@ cdef class Writes(Course):
         self.begun += 1
         self.take_charge(request)
         request.sloppy = is_sloppy(self.roster, request)
+        if ack.flags & BEFORE_SYNC:        # its acknowledgement follows, and names whom it has to
+            request.tally.ask(1 << first)
+            request.tally.heard |= 1 << first
+            request.taken_by |= 1 << first
+            return self.send_to_rest(request)
         request.tally.take(1 << first)
         if ack.named:
             hold_ack(request, first, ack.named, ack.lease_left_ms)
@@ -282,6 +288,7 @@ cdef class Writes(Course):
                 begin_wait(&request.deadline.waits, self.env, FOR_DISK_READ)
         except (StoreError, DamagedState) as error:
             request.tally.refuse(bit)
+            request.tally.lose_unsynced(bit)
             request.text = str(error)
             self.commits.refused(request)
             self.leases.holder.note_refusal(request.plan.partition)

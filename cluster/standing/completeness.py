@@ -112,7 +112,8 @@ class Completeness:
         """Return whether these are known to be complete without a question: each has no other replica, or
         this node holds its read lease."""
         holdings = self.holdings
-        return not partitions & (self.inquiries.refilling() | ~holdings.mine) and bool(
+        unreadable = self.inquiries.refilling() | self.coordinator.replica.unapplied_partitions
+        return not partitions & (unreadable | ~holdings.mine) and bool(
             self.coordinator.leases.holder.covers_partitions(numbers_in(partitions & holdings.shared)))
 
     def confirm(self, partitions: int, must_serve: bool, then: Callable[[bool], None],

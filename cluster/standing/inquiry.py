@@ -103,7 +103,8 @@ class Inquiries:
         timeout_ms = coordinator.defaults.write_timeout_ms
         if member in self.returned_ms and self.env.monotonic_ms < self.returned_ms[member] + timeout_ms:
             owed |= set_of(coordinator.requests.partitions_unsent(member))
-        unreadable = holdings.all if self.is_unreadable else self.refilling()
+        unreadable = holdings.all if self.is_unreadable else (
+            self.refilling() | coordinator.replica.unapplied_partitions)
         return Answer(0 if coordinator.leases.gaps.is_new else self.roster.actor,
                       owed | holdings.all & ~holdings.written[member], unreadable,
                       dict(tally.dropped_hlcs), self.counter.counts(len(self.roster.members)),

@@ -49,6 +49,9 @@ cdef class Replica(ChangedKeys):
     cdef bint is_old                       # the version that is being applied is such a write
     cdef Py_ssize_t staged_entries         # of all these logs
     cdef readonly dict pinned              # stored key -> its Pin (resp_kv/routing/across/pins.py)
+    cdef public set unapplied              # stored keys that it cannot be read for, or None, and their
+    cdef public object unapplied_partitions    # partitions as bits (commits/unapplied.py)
+    cdef readonly list waiting_reads       # callbacks of the reads that have met such a key
     cdef dict tied                         # stored key -> the Entry that it is tied to (atomic/ties.pyx)
     cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row, bint is_awaited) except -1
     cdef int note_arrival(self, const Row* row) except -1

@@ -88,6 +88,8 @@ cdef enum:
     INDEX_BYTES = 20           # that a record of an index has beside the key of its item
 cdef uint64_t NEVER = ~<uint64_t>0     # below it is every timestamp
 
+WAITING_READS_MAX = 4096
+
 
 cdef class Replica(ChangedKeys):
     """`clock_entries_max` bounds the clock of a state (directive vector-clock-max-entries)."""
@@ -107,6 +109,17 @@ cdef class Replica(ChangedKeys):
             if actor is not None:
                 self.note_sweep(database, hlc, int.from_bytes(actor, "little"))
 
+    def __cinit__(self):
+        self.unapplied_partitions = 0
+        self.waiting_reads = []
+
+    def await_entries(self, callback):
+        """Call back when fewer keys are `unapplied`. Return False instead if too many reads wait."""
+        if len(self.waiting_reads) >= WAITING_READS_MAX:
+            return False
+        self.waiting_reads.append(callback)
+        return True
+
     def use_partitions(self, int count):
         """How many there are, a power of two; lines and refilling begin anew."""
         self.slot_shift = 14 - (count.bit_length() - 1)
@@ -121,6 +134,8 @@ cdef class Replica(ChangedKeys):
         Refilling, DamagedStore."""
         if self.refilling[slot_of(key) >> self.slot_shift]:
             raise Refilling
+        if self.unapplied is not None and key[:key_bytes] in self.unapplied:
+            raise Unapplied
         cdef int answer = self.store.read(key, key_bytes, out)
         if self.refilling[SLOTS] and answer != PENDING and self.store.is_lost(
                 key[:key_bytes], out.hlc if answer == FOUND and not out.actor & 1 else 0):
@@ -682,6 +697,13 @@ class Refilling(StoreFault):
 
     def __init__(self, why="has lost its data and is being refilled"):
         super().__init__(f"REFILLING this replica {why}")
+
+
+class Unapplied(Refilling):
+    """A crash has left a write of this key in a commit log, and not in the data (commits/unapplied.py)."""
+
+    def __init__(self):
+        super().__init__("has restarted, and waits for an election that decides its last writes")
 
 
 cdef uint64_t least_hlc(const Row* row) except? 0:

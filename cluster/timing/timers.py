@@ -91,6 +91,8 @@ HANDOVER = Timer(600, 2)               # for a read lease to end, and the next h
 # -- the commit log ---------------------------------------------------------------------------
 
 VOTE = Timer(500, 1)                   # before a voter is asked again
+SYNC_NOTE = Timer(10, 0.1)             # for the leader's sync, after that of a follower
+LAGGING_SYNC = Timer(1000, 0)          # a leader whose sync was overtaken lets no follower wait for it
 HEAD_START = Timer(150, 1.5)           # for a winner's first entry, or two could depose each other for ever
 PRECEDENCE = Timer(500, 3)             # for so long a new campaign, or a new leader, does not give way
 INTERIM = Timer(0, 7)                  # for so long a new leader does not hand over to the preferred replica

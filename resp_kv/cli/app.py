@@ -83,7 +83,7 @@ def serve(context: typer.Context,
     """Run one node until it is told to stop.
 
     Takes a configuration file and directives as redis-server does: the command line wins over the
-    file. Example: resp-kv serve my.conf --port 6380 --appendfsync always
+    file. Example: resp-kv serve my.conf --port 6380 --maxmemory 1gb
 
     With --test-config it only reads the configuration, and says what is wrong with it.
     """

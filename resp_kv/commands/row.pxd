@@ -39,6 +39,7 @@ cdef class Command:
     cdef uint64_t[LATENCY_BUCKETS] buckets    # calls by the power of two of their microseconds
     cdef Body body                 # NULL if the command is written in Python: see call.pyx
     cdef int plain                 # has a compiled way to the replicas: see connection.pyx
+    cdef bint shows_only_its_keys  # its reply tells nothing of other data
     cdef bint deferrable           # a compiled read whose reply may come out of turn from disk
     cdef void note(self, uint64_t nsec) noexcept
     cpdef list keys_of(self, list args)

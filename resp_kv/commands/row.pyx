@@ -50,6 +50,8 @@ cdef class Command:
         self.no_multi, self.no_script = "no_multi" in self.flags, "noscript" in self.flags
         self.movable_keys = "movablekeys" in self.flags
         self.is_generator = handler is not None and isgeneratorfunction(handler)
+        self.shows_only_its_keys = name == "ping" or (
+            "readonly" in self.flags and self.first_key > 0 and not (self.movable_keys or self.blocks))
         self.key_specs, self.accesses, self.channels, self.need = (), None, None, -1
         self.subcommands = {}
         self.is_container = False

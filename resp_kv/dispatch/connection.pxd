@@ -23,6 +23,7 @@ cdef class ColdRead(Reply):
 cdef class Connection(Session):
     cdef CommandIndex index
     cdef bint wrote                # a write command ran since the driver last looked
+    cdef bint may_show_unsynced    # its output since then may tell of writes that are not synced yet
     cdef bint listed               # driver: already in the list of connections with output
     cdef bint greedy               # driver: its last input took more than one share
     cdef bint ended                # all that the client has sent is read; it is still run

@@ -360,6 +360,7 @@ cdef class Connection(Session):
         self.traffic.turn_ns = now
         self.traffic.commands += 1
         self.last_row = row
+        self.may_show_unsynced |= not row.shows_only_its_keys
         row.note(nsec)
         if self.meter is not None:
             self.dispatcher.measure(self, row, nsec)

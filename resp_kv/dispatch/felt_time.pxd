@@ -35,7 +35,7 @@ cdef inline int end_command(Connection c, Command row, list args, uint64_t run_u
             forget_waits(c)
     if (<SlowCalls>c.slow_calls).unsent is not None and (
             (entry_id >= 0 or row.route == BLOCKING) if c.traffic.replicated
-            else wants(<UnsentCommands>(<SlowCalls>c.slow_calls).unsent, c, c.wrote)):
+            else wants(<UnsentCommands>(<SlowCalls>c.slow_calls).unsent, c, c.wrote, c.may_show_unsynced)):
         (<UnsentCommands>(<SlowCalls>c.slow_calls).unsent).keep(
             c, row, args, run_usec, &c.waits, level, entry_id)
     return forget_waits(c)

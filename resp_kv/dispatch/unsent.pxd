@@ -12,7 +12,7 @@ cdef enum:
 @cython.final
 cdef class UnsentCommands:
     cdef SlowCalls calls
-    cdef bint keeps_all                    # all replies wait for the fsync
+    cdef bint keeps_all                    # replies wait for the fsync
     cdef uint64_t last_client              # the id in the last record of this batch, or 0
     cdef uint64_t write_usec               # that the log has taken for this batch, if that was long
     cdef Py_ssize_t size
@@ -25,5 +25,5 @@ cdef class UnsentCommands:
     cdef int note(self, bytes records, uint64_t write_usec, uint64_t sync_usec) except -1
 
 
-cdef inline bint wants(UnsentCommands unsent, Session client, bint has_written) noexcept:
-    return unsent.keeps_all or (has_written and client.id != unsent.last_client)
+cdef inline bint wants(UnsentCommands unsent, Session client, bint has_written, bint is_held) noexcept:
+    return has_written or is_held if unsent.keeps_all else has_written and client.id != unsent.last_client

@@ -1,8 +1,8 @@
 """The commands that have ended here and whose replies wait for the log, in case the disk is slow.
 
 They have run, and their words are gone by the time that the log is written or synced. So as much of the words
-is copied as the slow log would show. With `appendfsync always` that is done for each command. Otherwise the
-log seldom takes long, and a client's first write of the batch stands for the rest of its pipeline.
+is copied as the slow log would show. With `appendfsync always` that is done for each command from a client's
+first write on. Otherwise the log seldom takes long, and that write stands for the rest of its pipeline.
 On a cluster these are only blocking and slow commands: see `SlowCalls.hold_up` for the others.
 
     record := Head | (length | the first bytes of the word)*

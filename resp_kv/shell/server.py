@@ -314,7 +314,8 @@ class Server:
 
     def follow_config(self, shared):
         def set_sync(policy):
-            self.driver.sync_always = self.engine.syncs_each_commit = policy == "always"
+            self.engine.syncs_each_commit = policy == "always"
+            self.driver.use_sync_policy(policy == "always")
 
         def set_pair_limit(limit_bytes):
             shared.pair_bytes_max = limit_bytes

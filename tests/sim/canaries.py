@@ -4,6 +4,7 @@
     lenient      a coordinator takes SUPERSEDED for an acknowledgement
     repeating    a node that has hedged a write takes its coordinator's late success for OVERTAKEN
     hasty        replicas acknowledge before the sync (appendfsync always)
+    eager-voter  the same, and a vote that does is not overlooked
     vouching     a node that has lost power goes on as if it had only been killed
     sociable     a write counts where it has become a sibling of one that its writer has not seen
     lazy         a read at QUORUM asks one replica only
@@ -81,8 +82,8 @@ class Honest:
     def tampers(self, node, member, link, frame):
         return False
 
-    def waits(self, node, position):
-        return node.engine.synced_position < position
+    def ends_turn(self, node):
+        """The log has the writes of a turn, and its answers have not left yet."""
 
     def suspects(self):
         return True
@@ -191,8 +192,14 @@ class Sociable(Offhand):
 
 
 class Hasty(Honest):
-    def waits(self, node, position):
-        return False
+    def ends_turn(self, node):
+        node.store.promises.clear()        # its votes would give it away at once
+        node.coordinator.commits.release_promises()
+
+
+class EagerVoter(Honest):
+    def ends_turn(self, node):
+        node.coordinator.commits.release_promises()
 
 
 class Lazy(Honest):
@@ -432,6 +439,7 @@ def answer(node, link, header, kind="A", **fields):
 
 
 CANARIES = {"": Honest, "forgetful": Forgetful, "lenient": Lenient, "hasty": Hasty, "lazy": Lazy,
+            "eager-voter": EagerVoter,
             "vouching": Vouching, "premature": Premature,
             "sociable": Sociable, "silent": Silent, "offhand": Offhand, "complacent": Complacent,
             "impatient": Impatient, "squeamish": Squeamish, "placid": Placid, "amnesiac": Amnesiac,

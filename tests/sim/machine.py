@@ -75,6 +75,7 @@ class Machine:
         self.document = world.document if self.in_service else None        # what it goes by
         self.files = {}                    # beside its data
         self.powerless = False             # it went down without a word to its peers
+        self.sync_ms = None                # that each sync takes; None: a random time
         self.synced_us = 0                 # all that was stored before is on the disk
         self.stopped_us = -1
         self.resumed_us = 0

@@ -42,6 +42,7 @@
     skewed    the same with clocks as far apart as is permitted: what the slow one stamps comes late
     hedged    few keys that all clients write and read, while links are slow or cut and nodes freeze: many
               SETs are hedged after they were read and replaced
+    outages   the whole site loses power again and again, and a bare majority returns first
     contended clients in all data centres write and read one key, without any fault
     dawn      all nodes are killed. One comes back first, with a clock that is wrong by minutes or days, and
               has clients before it has company. Later all are started again, with clocks that are right:
@@ -404,6 +405,21 @@ def linear(seed):
     return options
 
 
+def outages(seed):
+    random = stream(seed, "outages")
+    nodes = random.choice((3, 3, 3, 5))
+    options = draw_options(
+        seed, scenario="outages", modes=("serial",), serial_levels=("QUORUM",), always=True, sloppy=False,
+        nodes=nodes, replicas=nodes, weather="crashes", schedule=[], annotating=0.0, flushing=0.0,
+        key_count=random.choice((2, 4)), operations=60, think_ms=random.choice((100, 200)), dropping=0.15,
+        heal_ms=7000, last_ms=7000, slow_syncs=random.choice((0, 0.1, 0.5)))
+    for at_ms in (random.randint(900, 1300), random.randint(3000, 3400), random.randint(5200, 5600)):
+        late = random.sample(range(nodes), nodes // 2)
+        options.schedule += [Fault(at_ms, "power", (node,), 1500 if node in late else 50)
+                             for node in range(nodes)]
+    return options
+
+
 def truant(seed):
     options, random = begin("truant", seed, nodes=3, sharing=True, sloppy=False, hints=False,
                             documents=0, heal_ms=3000, last_ms=2900, modes=("plain",), expiring=0.0,
@@ -487,6 +503,7 @@ SCENARIOS = {"whole-disk": whole_disk, "bank-disk": bank_disk, "watches": watche
 SCENARIOS |= {name: partial(listeners, name) for name in ("tracking", "expiry", "subscriptions")}
 SCENARIOS["contended"] = contended
 SCENARIOS["linear"] = linear
+SCENARIOS["outages"] = outages
 SCENARIOS["local-pushes"] = local_pushes
 SCENARIOS["across"] = across
 SCENARIOS["across-three"] = across_three

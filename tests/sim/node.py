@@ -2,7 +2,7 @@
 
 A turn is what the shell's driver does in one round of its loop: take what has arrived, append all of it
 to the log with one write, and only then let frames and replies leave. With `appendfsync always`
-whatever answers somebody waits for the sync that covers the turn; requests to others may leave.
+the node itself holds what must wait for a sync, and syncs only when it wants to or a second has passed.
 
 A lost disk is noted before anybody is answered, as in the shell. A walk's scan is done at once, since a
 snapshot does not change; its result comes later. With Options.gossip the membership runs, and its detector
@@ -31,6 +31,7 @@ from resp_kv.shell.expiry.markers import MarkerFilter
 from resp_kv.shell.storage.cluster_items import ClusterItemFilter
 from resp_kv.shell.storage.store import EngineStore
 from tests.sim.clock import Timer
+from tests.sim.promises import PromiseStore
 from tests.sim.shipping import use_tables
 from tests.sim.stored import record_of
 
@@ -53,7 +54,7 @@ class Unranked(Standings):
 class Node(Environment, membership.Events):
     # Attributes in a dict are slow to reach in a subclass of a compiled class.
     __slots__ = ("world", "loop", "machine", "engine", "number", "generation", "chance", "inbox", "frames",
-                 "answers", "replies", "held", "waking", "stopped", "syncing", "stepped", "whole",
+                 "answers", "replies", "waking", "stopped", "syncing", "stepped", "whole",
                  "coordinator", "members", "receiver", "repairer", "unhurried")
 
     def __init__(self, world, machine, engine):
@@ -62,14 +63,13 @@ class Node(Environment, membership.Events):
         self.random = world.stream(f"node {self.number} generation {self.generation}")
         self.loop, self.chance = world.loop, self.random.random
         self.clock = Clock(machine.wall_ms(), agreed=False)
-        self.store = EngineStore(engine)
+        self.store = (PromiseStore if world.options.always else EngineStore)(engine)
         if machine.emptied:
             self.note_lost_disk()
         self.monotonic_ms = world.loop.now_ms - machine.asleep_ms
         self.inbox, self.frames, self.answers, self.replies = [], [], [], []
         self.unhurried = {}                # member -> the frames that wait for the next one
         self.files = []                    # that are still to be written
-        self.held = []                     # (log position, answers and replies) until it is synced
         self.reached = {}                  # without gossip: member -> whether it is
         self.waking = self.loading = self.stopped = False
         self.syncing = self.stepped = None
@@ -78,8 +78,7 @@ class Node(Environment, membership.Events):
             self.after(0, self.deliver, self.note_suspect_start)
         world.canary.started(self)
         self.after(self.random.uniform(0, TICK_MS), self.tick)
-        if not world.options.always:
-            self.after(self.random.uniform(0, SYNC_MS), self.sync_every_second)
+        self.after(self.random.uniform(0, SYNC_MS), self.sync_every_second)
 
     def build(self):
         options, document = self.world.options, self.machine.document
@@ -152,7 +151,7 @@ class Node(Environment, membership.Events):
         self.coordinator.abandon()
         self.world = self.store = self.replica = self.coordinator = self.engine = None
         self.whole = self.hints = self.repairer = self.receiver = None
-        self.inbox, self.held, self.locks, self.syncing = [], [], None, None
+        self.inbox, self.locks, self.syncing = [], None, None
 
     # -- the doors of Environment --------------------------------------------------------------
 
@@ -182,6 +181,8 @@ class Node(Environment, membership.Events):
             self.frames += self.unhurried.pop(member)
 
     def answer_frame(self, link, frame):
+        if self.world.options.always:
+            self.store.check_answer(self, frame)
         self.answers.append((link, frame))
 
     def steady_ms(self):
@@ -295,8 +296,10 @@ class Node(Environment, membership.Events):
         engine = self.engine
         self.coordinator.depart()
         self.store.commit()
-        self.coordinator.commits.committed(engine.written_position, engine.synced_position)
-        if engine.dirty():                 # a write that was stamped again: the next turn's
+        commits = self.coordinator.commits
+        self.world.canary.ends_turn(self)
+        commits.committed(engine.written_position, engine.synced_position)
+        if engine.dirty() or (self.world.options.always and commits.has_uncommitted()):    # the next turn's
             self.deliver(self.nothing)
         self.note_turn()
         if self.replies:
@@ -305,10 +308,11 @@ class Node(Environment, membership.Events):
             frames, self.frames = self.frames, []
             for (link, epoch), frame in frames:
                 self.world.network.transmit(link, epoch, False, frame)
-        if self.answers or self.replies or (
-                self.world.options.always and engine.synced_position < engine.written_position):
+        if self.answers or self.replies:
             self.let_answers_leave()
         self.run_steps()
+        if commits.waits_for_sync:
+            self.begin_sync()
 
     def note_turn(self):
         """The log has the writes of the turn: `replies` may be added to."""
@@ -317,15 +321,7 @@ class Node(Environment, membership.Events):
         pass
 
     def let_answers_leave(self):
-        position = self.engine.written_position
         answers, self.answers, replies, self.replies = self.answers, [], self.replies, []
-        if self.world.options.always and self.world.canary.waits(self, position):
-            self.held.append((position, answers, replies))
-            self.begin_sync()
-            return
-        self.leave(answers, replies)
-
-    def leave(self, answers, replies):
         for (link, epoch), frame in answers:
             self.world.network.transmit(link, epoch, True, frame)
         for operation, outcome in replies:
@@ -439,8 +435,12 @@ class Node(Environment, membership.Events):
         if sync is not None:
             self.syncing = sync
             slow = self.random.random() < self.world.options.slow_syncs
-            self.after(self.random.uniform(20, 200) if slow else self.random.uniform(0.2, 4),
-                       self.sync_runs, sync, self.world.loop.now_us)
+            took_ms = self.machine.sync_ms or (
+                self.random.uniform(20, 200) if slow else self.random.uniform(0.2, 4))
+            self.sync_usec = int(1000 * took_ms)
+            self.after(took_ms, self.sync_runs, sync, self.world.loop.now_us)
+        elif self.coordinator.commits.waits_for_sync:      # a flush has done it
+            self.deliver(self.coordinator.commits.synced, self.engine.synced_position)
 
     def sync_runs(self, sync, taken_us):
         sync.run()
@@ -450,14 +450,7 @@ class Node(Environment, membership.Events):
     def sync_ends(self, sync):
         self.syncing = None
         self.engine.finish_sync(sync)
-        position = self.engine.synced_position
-        if self.world.options.always:
-            self.coordinator.commits.synced(position)
-            while self.held and self.held[0][0] <= position:
-                _, answers, replies = self.held.pop(0)
-                self.leave(answers, replies)
-            if self.held:
-                self.begin_sync()
+        self.coordinator.commits.synced(self.engine.synced_position)
 
     # -- for the checkers ----------------------------------------------------------------------
 

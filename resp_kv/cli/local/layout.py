@@ -6,7 +6,7 @@ for more nodes, which then join: those that are there keep their ports and data 
 defaults of `--dev` lie beneath those settings, and are not stored among them.
 
     cluster.json   {"format": 1, "nodes": [{"port": 7001, "dc": "dc1", "weight": "1"}, ...],
-                    "set": ["appendfsync always", ...], "standalone": false, "sentinel": true, "dev": true}
+                    "set": ["maxmemory 1gb", ...], "standalone": false, "sentinel": true, "dev": true}
     secret         cluster-secret of its nodes, drawn once, readable by nobody else
     node-count     among how many nodes a limit on memory is divided
 """
@@ -343,7 +343,7 @@ def _words_of(line: str) -> list[str]:
         raise UsageFailure(f"--set '{line}': {error}") from None
     if len(words) < 2:
         raise UsageFailure(
-            f"--set '{line}' is not a directive and a value, such as --set 'appendfsync always'")
+            f"--set '{line}' is not a directive and a value, such as --set 'maxmemory 1gb'")
     return [words[0].lower(), *words[1:]]
 
 

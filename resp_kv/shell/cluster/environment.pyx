@@ -2,10 +2,10 @@
 
 from time import CLOCK_MONOTONIC_RAW, clock_gettime_ns, thread_time_ns
 
-from cluster.bus.wire cimport ACKNOWLEDGE
+from cluster.bus.promises cimport is_promise
 from libc.stdint cimport int64_t
 from resp_kv.node.traffic cimport boot_ms, monotonic_ns
-from resp_kv.shell.sockets.link cimport KIND_AT, Link
+from resp_kv.shell.sockets.link cimport Link
 
 from resp_kv.resp.held import HeldBytes
 from resp_kv.shell.cluster.busy_time import BusyTime
@@ -30,14 +30,14 @@ cdef class ShellEnvironment(Environment):
             self.driver.flush_later(link)
         return link is not None
 
-    cdef int answer(self, object link, bytes frame) except -1:
+    cdef int put_answer(self, object link, bytes frame) except -1:
         cdef Link to = link
         if to.closed or self.broken_invariant is not None:
             return 0
         if not to.add(frame):
             self.driver.close_link(to, "it takes no more answers")
             return 0
-        if frame[KIND_AT] == ACKNOWLEDGE:      # its write may have waited since an earlier turn
+        if is_promise(frame) and not to.drops_writes:      # its cause may have come in an earlier turn
             to.wrote = True
         self.driver.touch_link(to)
         return 0
@@ -85,6 +85,9 @@ cdef class ShellEnvironment(Environment):
 
     def stands(self, link):
         return not link.closed
+
+    def hang_up(self, link, reason):
+        self.driver.close_link(link, reason)
 
     def takes_requests(self):
         return self.driver.has_room()

@@ -57,7 +57,7 @@ class RollbackGuard:
     # -- reports ------------------------------------------------------------------------------
 
     def advance(self, sequence: int) -> None:
-        """The writes up to this one are safe. Report that, if the budget allows."""
+        """The writes up to this one are safe. Report that, if the budget allows. Call it in a batch."""
         self.safe_sequence = max(self.safe_sequence, sequence)
         if self.safe_sequence > self.reported_sequence and (now_s := time.monotonic()) >= self.next_report_s:
             self.reported_sequence = self.safe_sequence
@@ -84,7 +84,6 @@ class RollbackGuard:
         for link in links:
             self.reported_to[link.node_id] = self.safe_sequence
             self.driver.send_link(link, frame)
-        self.driver.flush_now()
         return len(links)
 
     def receive(self, link: Any, sequence: int) -> None:

@@ -100,7 +100,7 @@ class ShellCarrier:
         engine = self.shell.server.engine
         if engine.schedule.due_ingestions():
             self.background.step_soon()
-        elif not self.background.sync_running and engine.schedule.ingesting is None:
+        elif not self.background.driver.syncer.is_running and engine.schedule.ingesting is None:
             self.loop.call_soon(self.background.sync_soon)
 
     # -- threads ------------------------------------------------------------------------------

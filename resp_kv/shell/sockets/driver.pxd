@@ -4,9 +4,11 @@ from resp_kv.commands.index cimport CommandIndex
 from resp_kv.dispatch.connection cimport Connection
 from resp_kv.dispatch.unsent cimport UnsentCommands
 from resp_kv.shell.sockets.epoll cimport epoll_event
+from resp_kv.shell.sockets.held_output cimport HeldOutput
 from resp_kv.shell.sockets.links cimport Links
 from resp_kv.shell.sockets.loop_view cimport LoopView
 from resp_kv.shell.storage.brake cimport Brake
+from resp_kv.shell.storage.syncer cimport Syncer
 
 cdef enum:
     EVENTS_MAX = 512
@@ -54,6 +56,18 @@ cdef class Driver(Links):
     cdef bytes read_rest(self, Connection connection)
     cdef int touch(self, Connection connection) except -1
     cdef int flush(self, Connection connection) except -1
+    cdef int flush_cleared(self, Connection connection) except -1
+    cdef readonly Syncer syncer
+    cdef HeldOutput held
+    cdef uint64_t released_position                # up to which all that waited for a sync has gone on
+    cdef uint64_t requested_waiters                # how many of them the syncer has heard of
+    cdef int last_fd                               # of the client that was read last
+    cdef uint64_t alone_since_ns                   # when another one was
+    cdef public uint64_t alone_ns_min              # for a client that is alone so long, the loop syncs
+    cdef int note_run(self, Connection connection) except -1
+    cdef int send_replies(self) except -1
+    cdef int ask_for_sync(self) except -1
+    cdef int take_syncs(self) except -1
     cdef int arm(self, Connection connection, uint32_t events) except -1
     cdef LoopView loop_view
     cdef uint64_t batch_end_ns

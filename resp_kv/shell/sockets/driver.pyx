@@ -7,7 +7,8 @@ is ready. A turn serves batches:
 
 So a reply never leaves before the record it acknowledges is in the log, one write covers every
 command of the batch, and no object of the loop is made for a read or a send. With `sync_always`
-the replies wait for the fsync, which runs on a thread unless it is quick (storage/syncer.py).
+the replies that may tell of unsynced writes wait for their sync (held_output.pyx). That runs on a thread
+(storage/syncer.pyx), unless it is quick and a single client is all there is to serve.
 
 While batches follow each other closely, the turn waits up to `linger_ms` for the next one in its own set,
 unless somebody waits for the loop itself. After `budget_ns` it gives way to the loop's other work; if there
@@ -56,15 +57,17 @@ from resp_kv.shell.sockets.epoll cimport (
 )
 from resp_kv.shell.sockets.link cimport Link
 from resp_kv.shell.sockets.links cimport READ_BYTES
-from resp_kv.shell.sockets.stream cimport BROKEN, NOTHING_YET, SOME_LEFT, Stream
+from resp_kv.shell.sockets.stream cimport BROKEN, HELD, NOTHING_YET, SOME_LEFT, Stream
 from resp_kv.shell.sockets.tls cimport accepted
 from resp_kv.shell.storage.store cimport EngineStore
 
+from engine.errors import LogNotWritten, Poisoned
 from resp_kv.shell.periodic import Sleepers
 from resp_kv.shell.sockets.closing import ClosingSockets
 from resp_kv.shell.sockets.dropped import count_dropped
 from resp_kv.shell.sockets.listeners import Listeners
 from resp_kv.shell.sockets.upkeep import Upkeep
+from resp_kv.shell.storage.syncer import SyncFailed
 
 log = logging.getLogger("resp_kv.driver")
 
@@ -130,13 +133,22 @@ cdef class Driver(Links):
         self.watch(self.alarm.fd)
         self.disk_waiters, self.room_waiters, self.pause_waiters = [], [], []
         self.turn_waiters, self.behind = [], deque()
-        self.links, self.touched_links, self.sync_waiters, self.room_links = {}, [], [], []
+        self.links, self.touched_links, self.room_links = {}, [], []
+        self.syncer, self.held = Syncer(self.engine), HeldOutput()
+        self.watch(self.syncer.fd)
+        self.alone_ns_min = 20_000_000
         self.allow_unsent(0)
         self.budget_ns, self.share_ns, self.linger_ms = 2_000_000, 1_000_000, LINGER_MS
 
     def allow_unsent(self, limit_bytes):
         """client-output-buffer-limit: replies may pile up so far that it can be met."""
         self.traffic.unsent_bytes_max = max(limit_bytes, UNSENT_BYTES_MAX)
+
+    def use_sync_policy(self, bint sync_always):
+        """Whether replies wait for syncs. What was written before the change counts as unsynced."""
+        self.sync_always = self.unsent.keeps_all = sync_always
+        self.store.tracks_unsynced = sync_always and not self.traffic.replicated
+        self.store.unsynced.range_position = self.engine.written_position + self.engine.dirty()
 
     def admit(self, sock, address, context=None, directive=None):
         """A new client on an open socket; `context`: the SSLContext of one that comes by TLS.
@@ -252,7 +264,7 @@ cdef class Driver(Links):
     cdef bint awaits_loop(self) except -1:
         """Return whether the loop has something to tell us, so that a turn must not wait."""
         return (self.linger_ms == 0 or self.under_way != 0 or len(self.behind) != 0
-                or len(self.sync_waiters) != 0 or len(self.room_waiters) != 0 or len(self.room_links) != 0)
+                or len(self.room_waiters) != 0 or len(self.room_links) != 0)
 
     cdef int linger(self, uint64_t now) noexcept:
         """Wait a moment for the next batch, at most until the next deadline."""
@@ -270,7 +282,6 @@ cdef class Driver(Links):
         """Read the clocks for a batch."""
         self.traffic.turn_ns = self.watched_ns = self.read_clocks()
         self.traffic.share_ns = self.share_ns
-        self.unsent.keeps_all = self.sync_always
         return 0
 
     cdef int serve(self, int fd, uint32_t events) except -1:
@@ -283,6 +294,9 @@ cdef class Driver(Links):
                 return self.serve_link(link, events)
             if fd == self.alarm.fd:
                 set_alarm(&self.alarm, 0)
+            elif fd == self.syncer.fd:
+                self.syncer.acknowledge()
+                self.take_syncs()
             else:
                 self.listeners.accept(fd)
             return 0
@@ -311,12 +325,23 @@ cdef class Driver(Links):
         (<Running>self.node).current_client = connection
         cdef bint is_parked = connection.waiting
         connection.receive(self.buffer, count)
-        (<Running>self.node).current_client = None
+        self.note_run(connection)
+        if fd != self.last_fd:
+            self.last_fd, self.alone_since_ns = fd, self.traffic.turn_ns
         connection.greedy = connection.waiting == WAIT_SHARE
         if not is_parked and (connection.waiting or self.brake.holds_back(connection, count)):
             if connection.waiting == WAIT_ROOM and self.traffic.slow_links == 0:
                 self.brake.note_waiter()
             self.park(connection)
+        return 0
+
+    cdef int note_run(self, Connection connection) except -1:
+        """A connection has run its commands."""
+        (<Running>self.node).current_client = None
+        if self.store.tracks_unsynced:
+            connection.may_show_unsynced |= connection.generator is not None or (
+                self.store.unsynced.shown_position > self.engine.synced_position)
+            self.store.unsynced.shown_position = 0
         return 0
 
     cdef int go_on_behind(self) except -1:
@@ -361,10 +386,8 @@ cdef class Driver(Links):
 
         What the log has written counts as this replica's acknowledgement; that may finish requests,
         and their clients may have sent more, which is written in turn."""
-        cdef Connection connection
-        cdef bint held = False
         cdef int round = 0
-        cdef list touched
+        self.take_syncs()
         if self.traffic.woken:
             self.resume_woken()
         self.commit()
@@ -378,22 +401,9 @@ cdef class Driver(Links):
         if self.has_more():
             self.loop.call_soon(self.go_on_woken)
         self.brake.note_batch()
-        if (self.sync_always and self.engine.written_position > self.engine.synced_position
-                and self.engine.refused is None):
-            held = True        # (a poisoned log is never synced, and takes no writes: reads go on)
-        self.unsent.end_batch(self.engine.written_position if held else 0)
-        touched, self.touched = self.touched, []
-        for connection in touched:
-            connection.listed = False
-            if connection.closed:
-                continue
-            if held and not self.traffic.replicated:
-                self.hold(connection, connection.stream)
-            else:
-                self.flush(connection)
+        self.send_replies()
         self.flush_links()
-        if held:
-            self.background.sync_soon(not self.traffic.replicated)
+        self.ask_for_sync()
         if self.disk_waiters or self.turn_waiters or self.cold_requests:
             self.send_to_disk()
         if self.engine.layout != self.layout_seen:
@@ -401,6 +411,28 @@ cdef class Driver(Links):
             self.background.step_soon()
         if self.behind:
             self.call_for_behind()
+        return 0
+
+    cdef int send_replies(self) except -1:
+        """A poisoned log is never synced, and takes no writes. So reads go on."""
+        cdef Connection connection
+        cdef uint64_t position = self.engine.written_position
+        cdef bint is_unsynced = (self.store.tracks_unsynced and position > self.engine.synced_position
+                                 and self.engine.refused is None)
+        cdef bint must_wait
+        cdef list touched = self.touched
+        self.touched = []
+        self.unsent.end_batch(position if is_unsynced else 0)
+        for connection in touched:
+            must_wait = is_unsynced and (connection.wrote or connection.may_show_unsynced)
+            connection.listed = connection.may_show_unsynced = False
+            if connection.closed:
+                continue
+            if must_wait or (<Stream>connection.stream).held:
+                self.held.hold(connection, position if must_wait else self.held.position)
+                self.flush_cleared(connection)
+            else:
+                self.flush(connection)
         return 0
 
     def send_messages(self):
@@ -411,6 +443,7 @@ cdef class Driver(Links):
             connection.told = False
             if not connection.closed:
                 self.touch(connection)
+                connection.may_show_unsynced = True
                 if connection.aside:
                     connection.write_aside()
                 if connection.roused:
@@ -435,8 +468,14 @@ cdef class Driver(Links):
         written before the frames leave, too."""
         self.set_off()
         if write_log(self) and self.coordinator is not None:
+            if self.engine.refused is not None:
+                self.coordinator.commits.release_promises()
             self.coordinator.commits.committed(self.engine.written_position, self.engine.synced_position)
-            if self.engine.dirty() and write_log(self) and self.coordinator.commits.uncommitted:
+            if self.engine.dirty():
+                write_log(self)
+            if self.sync_always:
+                self.ask_for_sync()
+            elif self.coordinator.commits.has_uncommitted():
                 self.loop.call_soon(self.go_on_woken)
         return 0
 
@@ -457,6 +496,8 @@ cdef class Driver(Links):
         cdef Link link
         if self.engine.refused is None:    # otherwise every turn fails, and disk_health.py says why
             log.error("the log could not be written: %s", reason)
+        if self.coordinator is not None:
+            self.coordinator.commits.release_promises()
         for link in list(self.touched_links):
             if link.wrote and not link.outgoing:
                 self.close_link(link, "the log could not be written")
@@ -490,7 +531,7 @@ cdef class Driver(Links):
             except Exception:
                 self.give_up(connection)
                 continue
-            (<Running>self.node).current_client = None
+            self.note_run(connection)
             if not connection.waiting or before in (WAIT_REPLICAS, WAIT_LARGE):
                 self.go_on_or_park(connection)         # (else it stands in a list already)
         return 0
@@ -510,19 +551,27 @@ cdef class Driver(Links):
         self.end_turn()
 
     cdef int flush(self, Connection connection) except -1:
+        """`flush_cleared` for all its output, of which none is held."""
+        (<Stream>connection.stream).cleared = connection.out.unsent()
+        return self.flush_cleared(connection)
+
+    cdef int flush_cleared(self, Connection connection) except -1:
         """Send what the socket takes; what its client waits for may go on then."""
         cdef Stream stream = connection.stream
+        cdef Py_ssize_t kept = stream.out.unsent() - stream.cleared
         connection.note_activity()
         cdef int left = BROKEN
         if not connection.is_reset:
-            self.traffic.writes += stream.out.unsent() != 0
-            left = stream.flush(&self.traffic.bytes_out)
+            self.traffic.writes += stream.cleared != 0
+            left = stream.flush(&self.traffic.bytes_out, kept)
+            stream.cleared = stream.out.unsent() - kept
         if left == BROKEN:
             self.note_departure(connection, True)
             stream.out.release()
+            stream.cleared = stream.held = 0
         if left == SOME_LEFT:
             return self.wait_for_socket(connection)
-        if connection.closing and connection.replies.count == 0:
+        if connection.closing and connection.replies.count == 0 and left != HELD:
             return self.close_after_replies(connection)
         if connection.closing:
             return self.arm(connection, EPOLLIN if drops_input(connection) else 0)
@@ -747,7 +796,7 @@ cdef class Driver(Links):
         except Exception:
             self.give_up(connection)
             return 0
-        (<Running>self.node).current_client = None
+        self.note_run(connection)
         return self.go_on_or_park(connection)
 
     cdef int go_on_or_park(self, Connection connection) except -1:
@@ -801,56 +850,89 @@ cdef class Driver(Links):
         waiters, self.pause_waiters = self.pause_waiters, []
         self.resume(waiters)
 
-    def synced(self):
-        """The log is synced further: send the replies that waited for it."""
-        cdef Stream stream
-        if self.coordinator is not None and self.coordinator.commits.waits_for_sync:
-            self.read_clocks()
-        self.unsent.synced(self.engine.synced_position)
-        waiters, self.sync_waiters = self.sync_waiters, []
-        for owner in waiters:
-            stream = owner.stream
-            if stream.hold > self.engine.synced_position:
-                self.sync_waiters.append(owner)
-                continue
-            stream.held = False
-            if owner.closed:
-                continue
-            if isinstance(owner, Link):
-                self.flush_link(owner)
-            else:
-                self.flush(owner)
-        if self.coordinator is not None:
-            self.coordinator.commits.synced(self.engine.synced_position)
-            if self.traffic.woken or self.traffic.told:
-                self.go_on_woken()
-        self.call_for_behind()
-        if self.sync_waiters or (self.coordinator is not None and self.coordinator.commits.waits_for_sync):
-            self.background.sync_soon()
+    # -- syncs --------------------------------------------------------------------------------
 
-    def sync_failed(self, str reason):
-        """An fsync failed: nothing that waits for it may be acknowledged."""
+    def sync_soon(self, uint64_t waiters=0, bint may_block=False):
+        """Have all that is committed synced."""
+        try:
+            if may_block:
+                self.syncer.run_here()
+            else:
+                self.syncer.request(waiters)
+        except Exception as error:
+            self.sync_failed(error)
+
+    cdef int ask_for_sync(self) except -1:
+        """Only a waiter begins a sync. Whatever else is written goes with the next one."""
+        cdef uint64_t waiters = self.held.waiter_count
+        cdef uint64_t position = self.held.position
+        if self.coordinator is not None:
+            waiters = self.coordinator.commits.waiter_count
+            position = self.coordinator.commits.wanted_position
+        if position <= self.engine.synced_position:
+            return 0
+        cdef bint may_block = (self.coordinator is None and not self.behind and self.syncer.is_quick()
+                               and self.traffic.turn_ns > self.alone_since_ns + self.alone_ns_min)
+        if position > self.syncer.shared.wanted or self.engine.refused is not None:
+            self.sync_soon(waiters - self.requested_waiters, may_block)
+        self.requested_waiters = waiters
+        return self.take_syncs() if may_block else 0
+
+    cdef int take_syncs(self) except -1:
+        """Go on with what the log is synced for by now, which a flush may have done, too. Call it in a batch,
+        unless this node is on its own."""
         cdef Connection connection
-        waiters, self.sync_waiters = self.sync_waiters, []
-        for owner in waiters:
-            if isinstance(owner, Link):
-                self.close_link(owner, f"the log could not be synced: {reason}")
-            elif not owner.closed:
-                connection = owner
-                connection.out.release()
+        cdef uint64_t longest_ms
+        try:
+            if self.syncer.collect():
+                self.background.on_synced(self.syncer.sequence)
+                if longest_ms := self.syncer.take_longest_ms():
+                    self.node.latency.note("fsync", longest_ms)
+        except Exception as error:
+            self.sync_failed(error)
+        cdef uint64_t position = self.engine.synced_position
+        if position == self.released_position:
+            return 0
+        self.released_position = position
+        self.unsent.synced(position)
+        for connection in self.held.release(position):
+            if (<Stream>connection.stream).cleared and not (connection.closed or connection.listed):
+                self.flush_cleared(connection)
+        if self.coordinator is not None:
+            self.environment.sync_usec = self.syncer.shared.usual_usec
+            self.coordinator.commits.synced(position)
+        return 0
+
+    def sync_failed(self, error):
+        """An fsync has failed, or cannot begin: nothing that waits for it may be acknowledged."""
+        cdef Connection connection
+        cdef Stream stream
+        if isinstance(error, SyncFailed):
+            log.error("fsync of the log failed: %s; writes are refused from now on", error)
+        if isinstance(error, (SyncFailed, Poisoned)) and not isinstance(error, LogNotWritten):
+            self.background.note_failed_fsync()
+        self.held.position = 0
+        for connection in self.held.drop():
+            if not connection.closed:
+                stream = connection.stream
+                stream.out.release()
+                stream.cleared = stream.held = 0
                 connection.out.error(
-                    f"MISCONF the log could not be synced to disk ({reason}); the outcome of the "
+                    f"MISCONF the log could not be synced to disk ({error}); the outcome of the "
                     "writes under way is open. Writes are refused until the node is restarted")
                 connection.closing = True
+                connection.wrote = False
                 self.flush(connection)
         if self.coordinator is not None:
-            self.coordinator.commits.sync_failed(reason)
+            self.coordinator.commits.sync_failed(str(error))
+            self.coordinator.commits.drop_answers(f"the log could not be synced: {error}")
+            self.loop.call_soon(self.go_on_woken)
 
     @property
     def waiting_counts(self):
         """Connections that wait, by reason."""
         return {"disk": len(self.disk_waiters), "room": len(self.room_waiters),
-                "pause": len(self.pause_waiters), "sync": len(self.sync_waiters)}
+                "pause": len(self.pause_waiters), "sync": len(self.held.connections())}
 
 
 cdef inline void prefetch_client(Connection connection) noexcept:

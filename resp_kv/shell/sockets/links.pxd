@@ -4,7 +4,6 @@ from libc.stdint cimport uint32_t, uint64_t
 from resp_kv.node.traffic cimport Traffic
 from resp_kv.shell.sockets.alarm cimport Alarm
 from resp_kv.shell.sockets.link cimport Link
-from resp_kv.shell.sockets.stream cimport Stream
 from resp_kv.shell.sockets.turns cimport Turns
 from resp_kv.shell.storage.store cimport EngineStore
 
@@ -16,19 +15,17 @@ cdef class Links(Turns):
     cdef readonly int epoll_fd
     cdef readonly dict links                       # fd -> Link
     cdef list touched_links, room_links
-    cdef list sync_waiters                         # Connections and Links whose output waits for the log
     cdef char* buffer                              # READ_BYTES for what was just read
     cdef Traffic traffic
     cdef Engine engine
     cdef EngineStore store
     cdef object background, loop
-    cdef public bint sync_always
+    cdef readonly bint sync_always
     cdef public Coordinator coordinator            # None: this node is on its own
     cdef public object peers
     cdef uint64_t part_writes                      # of the store, as `log_clock` has last seen them
     cdef uint64_t orders_logs_until_ms             # see links.pyx
     cdef int log_clock(self) except -1
-    cdef int hold(self, object owner, Stream stream) except -1
     cdef list unhurried                            # links with frames that no client waits for, by `due_ns`
     cdef public dict campaigns                     # the elections that need ticks; None: nothing is ticked
     cdef uint64_t tick_ns                          # when the requests are due for their next tick

@@ -2,7 +2,7 @@
 
 Requests to other nodes leave at the end of the batch. Those that no client waits for go with the next one,
 or a few milliseconds later. Acknowledgements of versions leave when the log has them, with `sync_always`
-when it is synced: a link that owes one is held until then. A node whose memory is full reads no more versions
+when it is synced (cluster/requests/commits.pyx). A node whose memory is full reads no more versions
 until a flush is done, so TCP holds the others back. Before that it asks them to slow their clients down
 (member/pressure.py). Answers to its own requests it always reads: its clients' reads must not wait for its
 disk.
@@ -186,11 +186,9 @@ cdef class Links(Turns):
             return True
 
     cdef int flush_links(self) except -1:
-        """Send what stands in the links; acknowledgements after the sync, where one is needed."""
+        """Send what stands in the links."""
         cdef Link link
         cdef list touched
-        cdef bint held = (self.sync_always and self.engine.refused is None
-                          and self.engine.written_position > self.engine.synced_position)
         if not self.touched_links:
             return 0
         touched, self.touched_links = self.touched_links, []
@@ -198,10 +196,7 @@ cdef class Links(Turns):
             link.listed = False
             if link.closed:
                 continue
-            if held and link.wrote and not link.outgoing:
-                self.hold(link, link.stream)
-            else:
-                self.flush_link(link)
+            self.flush_link(link)
             link.wrote = False
         return 0
 
@@ -232,26 +227,18 @@ cdef class Links(Turns):
         return not self.engine.dirty() and not (
             self.sync_always and self.engine.written_position > self.engine.synced_position)
 
-    cdef int hold(self, object owner, Stream stream) except -1:
-        """What stands in `stream` may leave when the log is synced as far as it is written now."""
-        stream.hold = self.engine.written_position
-        if not stream.held:
-            stream.held = True
-            self.sync_waiters.append(owner)
-        return 0
-
     cdef int flush_link(self, Link link) except -1:
         cdef int left
         if link.due_ns:
             link.due_ns = 0
             self.unhurried.remove(link)
-        if link.closed or link.connecting or link.stream is None or link.stream.held:
+        if link.closed or link.connecting or link.stream is None:
             return 0
         if self.clock.now_ms < self.orders_logs_until_ms:
             self.clock.follow(self.engine.greatest_hlc)
             link.put_clock(self.clock.last)
         link.fresh_bytes = 0
-        left = link.stream.flush(&link.bytes_out)
+        left = link.stream.flush(&link.bytes_out, 0)
         if left == BROKEN:
             return self.end_link(link, "the connection broke")
         if not link.out.unsent():
@@ -309,7 +296,8 @@ cdef class Links(Turns):
         if self.coordinator is not None and self.coordinator.replica.changed:
             self.node.dispatcher.router.blocked.notify_changed()
             return True
-        return len(self.traffic.woken) != 0 or len(self.traffic.departing) != 0
+        return len(self.traffic.woken) != 0 or len(self.traffic.departing) != 0 or (
+            self.sync_always and self.coordinator is not None and self.coordinator.commits.has_uncommitted())
 
     def look_at_links(self):
         """Ten times a second: find those that take nothing any more."""

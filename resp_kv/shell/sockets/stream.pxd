@@ -6,6 +6,7 @@ cdef enum Left:                        # of `flush`
     SOME_LEFT = 1                      # the socket takes no more now
     BROKEN = 2
     WAITS = 3                          # for the other side, with TLS
+    HELD = 4                           # the rest waits for a sync
 
 cdef enum:                             # of `receive`
     NOTHING_YET = -1
@@ -18,11 +19,11 @@ cdef class Stream:
     cdef int epoll_fd
     cdef ReplyBuffer out
     cdef uint32_t armed                # events that epoll watches for
-    cdef bint held                     # until the log is synced up to `hold`
-    cdef uint64_t hold
+    cdef Py_ssize_t cleared            # of a client's unsent bytes: the first ones, which may leave
+    cdef Py_ssize_t held               # those behind them, which wait for syncs (held_output.pyx)
     cdef readonly str reason           # why it is lost or broken, if there is more to say than that; or None
     cdef ssize_t receive(self, char* buffer, size_t room) noexcept
     cdef int transmit(self, const char* text, Py_ssize_t count, Py_ssize_t* sent) noexcept
-    cdef int flush_spool(self, uint64_t* counter) noexcept
-    cdef int flush(self, uint64_t* counter) noexcept
+    cdef int flush_spool(self, uint64_t* counter, Py_ssize_t kept) noexcept
+    cdef int flush(self, uint64_t* counter, Py_ssize_t kept) noexcept
     cdef bint arm(self, uint32_t events) noexcept

@@ -46,26 +46,26 @@ cdef class Stream:
                 return BROKEN
         return ALL_SENT
 
-    cdef int flush(self, uint64_t* counter) noexcept:
-        """Send what the socket takes, and count it: one of Left."""
+    cdef int flush(self, uint64_t* counter, Py_ssize_t kept) noexcept:
+        """Send what the socket takes, except for the last `kept` bytes, and count it: one of Left."""
         cdef Py_ssize_t before = self.out.sent
-        cdef int left = self.flush_spool(counter) if self.out.spooled else ALL_SENT
+        cdef int left = self.flush_spool(counter, kept) if self.out.spooled else ALL_SENT
         if left == ALL_SENT:
-            left = self.transmit(self.out.start, self.out.size, &self.out.sent)
+            left = self.transmit(self.out.start, self.out.size - kept, &self.out.sent)
             counter[0] += self.out.sent - before
-        if left == ALL_SENT:
+        if left == ALL_SENT and not kept:
             self.out.release()
-        elif left == SOME_LEFT:
+        elif left == ALL_SENT or left == SOME_LEFT:
             self.out.compact()
-        return left
+        return HELD if left == ALL_SENT and kept else left
 
-    cdef int flush_spool(self, uint64_t* counter) noexcept:
-        cdef Py_ssize_t sent
+    cdef int flush_spool(self, uint64_t* counter, Py_ssize_t kept) noexcept:
+        cdef Py_ssize_t sent, count
         cdef int left = ALL_SENT
         try:
-            while self.out.spooled and left == ALL_SENT:
-                sent = 0
-                left = self.transmit(from_spool, self.out.peek_spool(from_spool, SPOOL_READ_BYTES), &sent)
+            while self.out.spooled and self.out.unsent() > kept and left == ALL_SENT:
+                sent, count = 0, min(self.out.unsent() - kept, <Py_ssize_t>SPOOL_READ_BYTES)
+                left = self.transmit(from_spool, self.out.peek_spool(from_spool, count), &sent)
                 self.out.use_spool(sent)
                 counter[0] += sent
         except OSError as error:

@@ -5,7 +5,7 @@ an fsync. The threads spend their time without the GIL (files, decompression, me
 back is installed on the loop in microseconds.
 
     read        blocks and countings that clients wait for         -> driver.disk_done
-    sync        one fsync at a time; a second request waits         -> driver.synced
+    sync        one fsync at a time, on the driver's thread (syncer.pyx)
     step        flushes first, then compactions, as the engine offers them. Writers may wait for a flush, but
                 hardly for a compaction: so the operating system gives that less of the processors
     sample      estimates of dead data, which may take long on a slow disk
@@ -20,10 +20,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 
-from engine.errors import LogNotWritten, Poisoned
 from resp_kv.shell.memory import give_back_free_memory, trim_heap_of_thread
 from resp_kv.shell.storage.readers import Readers
-from resp_kv.shell.storage.syncer import Gathering, Syncer
 
 log = logging.getLogger("resp_kv.background")
 
@@ -54,13 +52,10 @@ class Background:
         self.purge_limit = lambda below_hlc: below_hlc     # see Watches.purge_limit
         self.readers = Readers(loop, reader_threads)
         self.urgent = ThreadPoolExecutor(step_threads, "urgent")
-        self.syncer = Syncer(loop, self.sync_done)
-        self.gathering = Gathering(loop, self.sync_waiter_count, self.sync_soon)
         self.compactors = ThreadPoolExecutor(step_threads, "step", step_back)
         self.sampler = ThreadPoolExecutor(1, "sample", step_back)
         self.step_threads = step_threads
         self.steps_running = 0
-        self.sync_running = self.sync_wanted = False
         self.stopping = False
         self.held = 0
         self.lacks_room = False            # the disk is about to fill up
@@ -100,57 +95,16 @@ class Background:
 
     # -- fsync --------------------------------------------------------------------------------
 
-    def sync_soon(self, all_wait=False):
+    def sync_soon(self):
         """Make everything committed so far durable; requests during an fsync share the next one. At the
-        end of the server it syncs by itself. `all_wait`: no reply leaves before, so it may block."""
-        if self.stopping:
-            return
-        if self.sync_running:
-            self.sync_wanted = True
-            return
-        if not self.gathering.is_over():
-            return
-        try:
-            sync = self.engine.take_sync()
-        except Exception as error:
-            if isinstance(error, Poisoned) and not isinstance(error, LogNotWritten):
-                self.note_failed_fsync()
-            self.driver.sync_failed(str(error))
-            return
-        if sync is None:
-            self.driver.synced()
-            return
-        self.sync_running, self.sync_wanted = True, False
-        if all_wait and self.syncer.is_quick:
-            began = self.loop.time()
-            self.syncer.run(sync)
-            self.sync_done(sync, began)
-        else:
-            self.syncer.submit(sync)
+        end of the server it syncs by itself."""
+        if not self.stopping:
+            self.driver.sync_soon()
 
     def note_failed_fsync(self):
         if not self.has_failed_fsync:
             self.has_failed_fsync = True
             self.on_failed_fsync()
-
-    def sync_waiter_count(self):
-        return self.driver.waiting_counts["sync"]
-
-    def sync_done(self, sync, began):
-        self.sync_running = False
-        self.engine.finish_sync(sync)
-        self.node.latency.note("fsync", int((self.loop.time() - began) * 1000))
-        if sync.error is not None:
-            log.error("fsync of the log failed: %s; writes are refused from now on", sync.error)
-            self.note_failed_fsync()
-            self.driver.sync_failed(str(sync.error))
-            return
-        if not (self.syncer.is_quick or self.node.traffic.replicated):
-            self.gathering.begin()
-        self.on_synced(sync.sequence)
-        self.driver.synced()
-        if self.sync_wanted:
-            self.sync_soon()
 
     # -- flush and compaction -----------------------------------------------------------------
 
@@ -279,7 +233,7 @@ class Background:
         self.stopping = True
         for step in list(self.running_steps):
             step.abort()
-        while self.steps_running or self.sync_running:
+        while self.steps_running or self.driver.syncer.is_running:
             await asyncio.sleep(0.01)
-        for pool in (self.readers, self.syncer, self.urgent, self.compactors, self.sampler):
+        for pool in (self.readers, self.driver.syncer, self.urgent, self.compactors, self.sampler):
             await self.loop.run_in_executor(None, pool.shutdown)

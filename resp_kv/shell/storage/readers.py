@@ -1,6 +1,6 @@
 """The threads that read what is not in the page cache.
 
-On cold data most reads come here, so the way there and back is one queue, as for the fsync (syncer.py). The
+On cold data most reads come here, so the way there and back is one queue. The
 future of an executor, with its locks and callbacks in Python, would cost more than the read.
 """
 

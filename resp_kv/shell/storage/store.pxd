@@ -8,6 +8,7 @@ from resp_kv.shell.counting.changes cimport KeyJournal
 from resp_kv.shell.counting.sparse_ranges cimport SparseRanges
 from resp_kv.shell.expiry.tracker cimport ExpiryTracker
 from resp_kv.shell.storage.overlay cimport Overlay
+from resp_kv.shell.storage.unsynced_keys cimport UnsyncedKeys
 
 
 cdef class EngineStore(Store):
@@ -37,4 +38,6 @@ cdef class EngineStore(Store):
     cdef public uint32_t largest_value_bytes   # that was read or written since somebody set this to 0
     cdef readonly uint64_t part_writes         # of transactions across slots, since the start
     cdef bint is_retrying          # `load` has just brought what the next read needs
+    cdef bint tracks_unsynced      # replies of this node wait for its syncs
+    cdef UnsyncedKeys unsynced
     cdef int room_when_braked(self) except -1

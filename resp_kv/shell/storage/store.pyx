@@ -11,7 +11,7 @@ since compactions and checkpoints rely on all that is in memory being newer than
 from cluster.commits.patched_entries cimport LongValue
 from cluster.placement.keys cimport BUCKET_PREFIX_BYTES, PREFIX_BYTES, SLOTS
 from cluster.storage.hidden_keys cimport HIDDEN_KEY_BYTES, is_part_key
-from cluster.storage.store cimport PREFETCH_MAX, Span
+from cluster.storage.store cimport FOUND as FOUND_ROW, PREFETCH_MAX, Span
 from cluster.versions.head cimport is_head
 from cluster.versions.summary cimport is_summarized
 from engine.coding.murmur cimport key_hash
@@ -28,6 +28,7 @@ from resp_kv.node.traffic cimport monotonic_ns
 from resp_kv.shell.counting.changes cimport note_key
 from resp_kv.shell.expiry.scan cimport is_user_key
 from resp_kv.shell.storage.rows cimport give_row
+from resp_kv.shell.storage.unsynced_keys cimport note_shown, note_written
 
 import time
 from functools import partial
@@ -145,7 +146,11 @@ cdef class EngineStore(Store):
                 self.largest_value_bytes = entry.value_bytes
             if self.recent_reads is not None and answer == FOUND and entry.kind == PUT:
                 note_read(self.recent_reads, key, self.engine.records.last_hash)
-            return give_row(answer, &entry, out)
+            answer = give_row(answer, &entry, out)
+            if self.tracks_unsynced and self.engine.synced_position < self.engine.written_position + (
+                    self.engine.log.dirty() or len(self.callbacks)):
+                note_unsynced_read(self, key, answer == FOUND_ROW and is_head(out))
+            return answer
         except (engine_errors.EngineError, OSError) as error:
             self.meet(error)
             return self.read(key, key_bytes, out)
@@ -606,6 +611,7 @@ cdef class EngineStore(Store):
         entry.hlc, entry.actor = hlc, actor
         entry.deadline_ms = entry.annotation = 0
         entry.kind = RANGE_DELETE
+        self.unsynced.range_position = self.engine.written_position + 1
         try:
             self.engine.put_range_delete(&entry, DATABASE_OFFSET, database)
         except engine_errors.EngineError as error:
@@ -638,7 +644,16 @@ cdef Enclosure enclosure_of(LongValue value, Engine engine):
 cdef inline int note_write(EngineStore store, const Entry* entry) except -1:
     if store.sparse.bytes:
         store.sparse.note(entry)
+    if store.tracks_unsynced:
+        note_written(&store.unsynced, entry.key, entry.key_bytes, store.engine.written_position + 1)
     return note_key(store.journal, entry.key, entry.key_bytes)
+
+
+cdef inline void note_unsynced_read(EngineStore store, const char* key, bint has_items) noexcept:
+    """A large collection may have changes in memory that reach the log only at the end of the batch."""
+    note_shown(&store.unsynced, key, store.engine.records.last_hash, has_items)
+    if has_items and len(store.callbacks):
+        store.unsynced.shown_position = store.engine.written_position + 1
 
 
 cdef inline Bytes bytes_of(Span span) noexcept:

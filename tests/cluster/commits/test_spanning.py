@@ -70,6 +70,7 @@ def test_the_partitions_of_one_leader_share_a_job_a_frame_and_an_answer(nodes):
 
 def test_entries_that_wait_for_a_sync_leave_together_after_it(nodes):
     nodes[0].coordinator.defaults.wait_for_sync = True
+    nodes[0].coordinator.defaults.overlaps_syncs = False
     nodes.begin(0, *INCRS)
     assert (0, 1, "a") not in nodes.delivered
     nodes[0].coordinator.commits.synced(nodes[0].engine.written_position)
@@ -231,6 +232,7 @@ def test_a_frame_with_any_byte_changed_is_refused_or_taken(nodes):
 
 def test_nothing_was_done_is_said_only_when_the_erasure_of_the_entry_is_synced(nodes):
     nodes[0].coordinator.defaults.wait_for_sync = True
+    nodes[0].coordinator.defaults.overlaps_syncs = False
     pending = nodes.begin(0, f"INCR {A}")
     nodes.split([0], [1, 2])
     nodes[0].coordinator.commits.synced(nodes[0].engine.written_position)

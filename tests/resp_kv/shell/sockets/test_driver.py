@@ -13,7 +13,6 @@ import pytest
 
 from cluster.bus.wire import frame_of
 from engine import Record
-from resp_kv.shell.cluster.environment import ShellEnvironment
 from resp_kv.shell.sockets.busy import serve_while_busy
 from resp_kv.shell.sockets.driver import Driver
 from resp_kv.shell.sockets.link import Link, limit_backlog
@@ -42,7 +41,10 @@ class Background:
     def step_soon(self):
         pass
 
-    def sync_soon(self, all_wait=False):
+    def note_failed_fsync(self):
+        pass
+
+    def on_synced(self, sequence):
         pass
 
 
@@ -314,20 +316,6 @@ def test_what_was_stamped_while_a_batch_took_long_is_not_from_the_future(served)
         sock.close()
 
 
-@pytest.mark.parametrize("kind, waits", [("A", True), ("V", False)])
-def test_an_acknowledgement_of_a_later_turn_waits_for_the_sync(served, kind, waits):
-    """Its write has waited for the disk, and other answers have left on that link meanwhile."""
-    assert answers(served, served.connect(), encode("SET", "a", "1")) == b"+OK\r\n"
-    ours, theirs = socket.socketpair()
-    served.sockets += [ours, theirs]
-    ours.setblocking(False)
-    link, environment = Link(None, False), ShellEnvironment(None, None, None, None)
-    served.driver.add_link(link, theirs)
-    environment.driver, served.driver.sync_always = served.driver, True
-    environment.as_turn(lambda: environment.answer_to(link, frame_of(kind)))
-    assert read(ours) == (b"" if waits else frame_of(kind))
-
-
 @pytest.mark.parametrize("outgoing", [True, False])
 def test_without_room_answers_are_read_and_requests_wait(served, outgoing):
     heard = []
@@ -499,13 +487,3 @@ def test_replies_of_its_turn_leave_while_a_function_runs_if_the_log_owes_nothing
     served.turn()
     assert heard[0] == told and b"killed by user" in read(caller)
     assert b"only call FUNCTION KILL or SHUTDOWN NOSAVE.\r\n+OK" in read(killer)
-
-
-def test_a_busy_script_lets_no_reply_leave_before_its_sync(served):
-    served.driver.sync_always = True
-    writer = served.connect()
-    writer.send(b"SET a 1\r\n")
-    served.turn()
-    writer.send(b"MULTI\r\n")
-    serve_while_busy(served.driver, served.node)
-    assert read(writer) == b""

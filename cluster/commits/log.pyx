@@ -3,7 +3,8 @@
 An entry is *chosen* when a majority of the replicas has logged it, and *complete* when a majority has also
 applied it. A complete entry is ordinary data, which hints and anti-entropy bring to the other replicas, so it
 leaves the log. The log is therefore only the tail that a new leader may have to finish, and it needs neither
-snapshots nor a catch-up protocol.
+snapshots nor a catch-up protocol. Where writes wait for syncs, a leader calls an entry complete here only
+once it is durable (leader.pyx).
 
 All its records lie in the node's store, so they reach the disk in order with the data:
 

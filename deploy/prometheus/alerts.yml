@@ -74,6 +74,13 @@ groups:
     annotations:
       summary: "{{ $labels.address }} has a bad disk: it waits for the disk, and answers nothing"
       description: "The other nodes do its work. It returns by itself when the disk does."
+  - alert: RespKvDiskSlow
+    expr: rate(resp_kv_sync_seconds_sum[5m]) / rate(resp_kv_sync_seconds_count[5m]) > 0.05
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "A sync at {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
+      description: "Writes wait that long, unless a majority of the replicas is quicker. Its volume may be throttled."
   - alert: RespKvDiskNearlyFull
     expr: resp_kv_disk_free_bytes / resp_kv_disk_total_bytes < 0.15
     for: 10m

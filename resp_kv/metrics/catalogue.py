@@ -85,6 +85,7 @@ GROUPS = {
         gauge("disk_total_bytes", "Size of the data disk."),
         gauge("disk_failed", "1 while the disk fails or hangs.", "cause"),
         gauge("writes_refused", "1 while the disk takes no writes."),
+        histogram("sync_seconds", "Time of a sync of the log. By default each write waits for one."),
         gauge("dead_bytes", "Estimated size of dead data."),
         gauge("dead_reclaimable_bytes", "Dead data that can go now."),
         gauge("dead_held_bytes", "Dead data that has to stay.", "kind"),

@@ -184,6 +184,9 @@ def storage(node):
     free, total = node.host.disk_space()
     yield single("disk_free_bytes", free)
     yield single("disk_total_bytes", total)
+    syncs, seconds = node.host.sync_times(), empty("sync_seconds")
+    seconds.add_metric((), bounds(syncs.usec_buckets), syncs.total_usec * USEC)
+    yield seconds
     yield from dead_data(DeadData.from_fields(numbers) or DeadData())
 
 

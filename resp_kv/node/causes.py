@@ -42,7 +42,7 @@ REMEDIES = {
     "replica": "Check that node and the network, or choose a level that does not need it.",
     "election": "The leader has changed: look for a node that has failed or restarted.",
     "lock": "Earlier commands held the key: look for a hot key, or for why those were slow.",
-    "disk": "Check that disk, and the settings appendfsync and maxmemory.",
+    "disk": "Check that disk, and the setting maxmemory.",
     "throttle": "Writes come faster than compaction or the network takes them: see section Loop of INFO.",
     "busy": "Look for a long command there, or for a lack of CPU.",
 }

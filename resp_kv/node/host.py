@@ -8,6 +8,7 @@ and `error` (None or the text of what went wrong), and some work has a `value`.
 from typing import NamedTuple
 
 from resp_kv.node.host_parts import Processes, ScriptReports, ScriptsElsewhere
+from resp_kv.node.sync_times import SyncTimes
 
 
 class Token:
@@ -186,6 +187,9 @@ class Host:
     def loop_stats(self):
         """Name -> number or text, as INFO's section Loop shows them."""
         return {}
+
+    def sync_times(self) -> SyncTimes:
+        return SyncTimes()
 
     def count_links(self):
         """Connections with other nodes."""

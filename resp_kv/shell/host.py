@@ -12,6 +12,7 @@ from functools import cached_property
 
 from engine.errors import EngineError
 from resp_kv.node.host import Host, Token
+from resp_kv.node.sync_times import SyncTimes
 from resp_kv.shell import user_file
 from resp_kv.shell.coarse_timers import CoarseTimers
 from resp_kv.shell.rehearsal import rehearse
@@ -285,6 +286,10 @@ class ServerHost(Host):
                      stalled_writes=driver.brake.stalled_writes,
                      write_delay_usec=driver.brake.delay_usec, slow_links=self.server.node.traffic.slow_links)
         return shown
+
+    def sync_times(self) -> SyncTimes:
+        syncer = self.server.driver.syncer
+        return SyncTimes(syncer.histogram, syncer.total_usec, syncer.usual_usec, syncer.running_usec)
 
     def count_links(self):
         cluster = self.server.cluster

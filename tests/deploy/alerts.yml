@@ -41,6 +41,8 @@ tests:
   - {series: 'resp_kv_writes_refused{instance="a"}', values: 1x60}
   - {series: 'resp_kv_disk_failed{instance="a", cause="a read has waited for the disk"}', values: 1x60}
   - {series: 'resp_kv_member_disk_hangs{instance="a", address="b"}', values: 1x60}
+  - {series: 'resp_kv_sync_seconds_sum{instance="a"}', values: 0+15x80}
+  - {series: 'resp_kv_sync_seconds_count{instance="a"}', values: 0+75x80}
   - {series: 'resp_kv_disk_free_bytes{instance="a"}', values: 10x60}
   - {series: 'resp_kv_disk_total_bytes{instance="a"}', values: 100x60}
   - {series: 'resp_kv_loop_cpu_seconds_total{instance="a"}', values: 0+13.5x80}
@@ -58,6 +60,7 @@ tests:
     - {labels: '{alertname="RespKvDiskFailed"}', value: 1}
     - {labels: '{alertname="RespKvDiskHangs"}', value: 1}
     - {labels: '{alertname="RespKvDiskNearlyFull"}', value: 1}
+    - {labels: '{alertname="RespKvDiskSlow"}', value: 1}
     - {labels: '{alertname="RespKvEvictionWarning"}', value: 1}
     - {labels: '{alertname="RespKvHintsGrowOld"}', value: 1}
     - {labels: '{alertname="RespKvKeysUnserved"}', value: 1}

@@ -1,7 +1,7 @@
 """What `resp-kv doctor` says about the conditions of docs/guarantees.md in spread databases.
 
 All of it is advice, since a spread database may be meant to trade consistency for availability. The whole
-databases are checked in one_redis.py and mixed_use.py, and the clocks in doctor.py.
+databases are checked in one_redis.py and mixed_use.py, appendfsync in syncs.py, and the clocks in doctor.py.
 """
 
 from collections.abc import Iterator
@@ -33,7 +33,7 @@ def for_spread_databases(sight: Sight, nodes: Nodes) -> Iterator[str]:
     if not sight.adviser.is_one_server():
         yield from for_fallbacks(nodes, layout)
     if not whole:                          # otherwise one_redis.py names the same settings
-        yield from for_levels_and_power(nodes, layout)
+        yield from for_levels(nodes, layout)
 
 
 def for_fallbacks(nodes: Nodes, layout: Layout) -> Iterator[str]:
@@ -45,7 +45,7 @@ def for_fallbacks(nodes: Nodes, layout: Layout) -> Iterator[str]:
                f"miss an acknowledged one. For the guarantees, set sloppy-quorum no on {where} ({PAGE})")
 
 
-def for_levels_and_power(nodes: Nodes, layout: Layout) -> Iterator[str]:
+def for_levels(nodes: Nodes, layout: Layout) -> Iterator[str]:
     for name, level, where in weak_levels(nodes, layout):
         yield (f"{name} is {level} on {where}, which needs no majority of all copies, so a read can miss an "
                f"acknowledged write. For the guarantees, set it to QUORUM ({PAGE})")
@@ -54,6 +54,3 @@ def for_levels_and_power(nodes: Nodes, layout: Layout) -> Iterator[str]:
             yield (f"user-consistency gives {user} {choices} on {listed(places)}, so a read can miss its "
                    f"acknowledged writes ({PAGE})")
     yield from of_readers(nodes, layout)
-    if unsynced := places_by_value(nodes, "appendfsync").get("no"):
-        yield (f"appendfsync is no on {unsynced}, so more than the last second is lost when most nodes "
-               f"lose power at once ({PAGE})")

@@ -14,7 +14,7 @@ from resp_kv.advice import about_old_dump, cross_slot_remedies
 from resp_kv.cli.asking import Connection, sentence_in
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import say
-from resp_kv.cli.running import access
+from resp_kv.cli.running import access, syncs
 from resp_kv.cli.running.advice import NO_NODE
 from resp_kv.cli.running.conditions import for_spread_databases
 from resp_kv.cli.running.damage import advice_about_damage
@@ -41,10 +41,11 @@ SAME_EVERYWHERE = ("read-consistency", "write-consistency", "sloppy-quorum", "hi
 
 def doctor(at, password, as_json):
     """The exit code."""
-    findings, nodes = [], []
+    findings, nodes, sync_times = [], [], {}
     recommendations = list(of_this_machine(Path("/")))     # no faults, since perhaps no node runs here
     try:
         sight = look(at, password)
+        sync_times = syncs.sync_times(sight.told)
         findings += complaints(sight)
         findings += stopped_imports(at, password) if sight.serves else ()
         findings += of_old_dumps(sight.told)
@@ -66,6 +67,8 @@ def doctor(at, password, as_json):
         recommendations += for_cluster_clients(nodes)
         recommendations += for_keys_across_slots(nodes, sight.adviser)
         recommendations += for_transfers(nodes)
+        recommendations += syncs.for_slow_disks(sync_times)
+        recommendations += syncs.for_weak_policies(nodes)
         recommendations += for_layout(sight, [node["settings"] for node in nodes])
         recommendations += for_partitions(sight)
         recommendations += [advice for told in sight.told.items() for advice in advice_about_damage(*told)]
@@ -88,11 +91,12 @@ def doctor(at, password, as_json):
     answering = len(nodes)
     if as_json:
         print(json.dumps({"healthy": not findings, "nodes": answering, "findings": findings,
-                          "recommendations": recommendations, "slow_commands": by_cause(nodes)}))
+                          "recommendations": recommendations, "slow_commands": by_cause(nodes),
+                          "syncs": sync_times}))
     else:
         for finding in findings:
             say(f"! {finding}")
-        for line in lines_about_slow_commands(nodes):
+        for line in (*lines_about_slow_commands(nodes), *syncs.lines_about_syncs(sync_times)):
             say(line)
         for recommendation in recommendations:
             say(f"recommended: {recommendation}")

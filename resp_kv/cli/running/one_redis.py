@@ -117,9 +117,6 @@ def of_limits(nodes: Nodes, layout: Layout) -> Iterator[str]:
         yield (f"node-dc names {layout.data_centres} data centres. A whole database with copies in several "
                "is one Redis only while all its writers use QUORUM or above. At LOCAL_QUORUM, each data "
                "centre works alone, and their writes merge")
-    if where := places_by_value(nodes, "appendfsync").get("no"):
-        yield (f"appendfsync is no on {where}, so a whole database can lose more than its last second when "
-               "most nodes lose power at once")
 
 
 def write_levels(nodes: Nodes) -> list[int]:

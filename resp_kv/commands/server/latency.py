@@ -20,7 +20,8 @@ BAR_COLUMNS = 60
 ADVICE = {
     "command": "Clients waited long for replies: SLOWLOG EXPLAIN says why.",
     "turn": "A turn of the event loop took long: see section Loop of INFO.",
-    "fsync": "The disk was slow to sync: `appendfsync everysec` keeps clients from waiting for it.",
+    "fsync": "The disk was slow to sync: see the sync times in INFO. With `appendfsync everysec` clients do "
+             "not wait for it, but a power cut loses about a second of acknowledged writes.",
     "flush": "Moving the memtable to disk took long: a larger memtable-bytes makes it rarer.",
     "compaction": "A compaction step took long: compaction-rate-limit makes room for others.",
 }

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from resp_kv.cli.running import conditions, doctor, mixed_use
+from resp_kv.cli.running import conditions, doctor, mixed_use, syncs
 from resp_kv.cli.running.one_redis import Layout, of_settings
 from tests.resp_kv.cli.running.test_one_redis import SHIPPED
 
@@ -17,7 +17,7 @@ def nodes(changes=()):
 
 def in_both_kinds(changes):
     whole = any(of_settings(nodes(changes), THREE))
-    assert whole == any(conditions.for_levels_and_power(nodes(changes), THREE))
+    assert whole == any(conditions.for_levels(nodes(changes), THREE))
     return whole
 
 
@@ -26,6 +26,10 @@ def across_centres(level="QUORUM"):
     witnesses = [mixed_use.Witness("a:1", "a", SHIPPED, rows),
                  mixed_use.Witness("b:1", "b", SHIPPED | {"write-consistency": level}, rows)]
     return any(mixed_use.of_witnesses(witnesses))
+
+
+def of_policy(policy):
+    return list(syncs.for_weak_policies(nodes({"appendfsync": policy})))
 
 
 def clocks(apart_ms):
@@ -41,7 +45,7 @@ CHECKS = {
     "sloppy-quorum no": lambda: (list(conditions.for_fallbacks(nodes(), FOUR)), [
         *conditions.for_fallbacks(nodes(), THREE),
         *conditions.for_fallbacks(nodes({"sloppy-quorum": "no"}), FOUR)]),
-    "keep their power": lambda: (in_both_kinds({"appendfsync": "no"}), in_both_kinds({})),
+    "keep their power": lambda: (of_policy("no") and of_policy("everysec"), of_policy("always")),
     "the right time": lambda: (clocks(5000), clocks(5)),
 }
 

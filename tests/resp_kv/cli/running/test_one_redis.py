@@ -4,7 +4,7 @@ import pytest
 
 from resp_kv.cli.running.one_redis import DIRECTIVE, Layout, of_settings
 
-SHIPPED = {"sloppy-quorum": "yes", DIRECTIVE: "no", "read-consistency": "QUORUM", "appendfsync": "everysec",
+SHIPPED = {"sloppy-quorum": "yes", DIRECTIVE: "no", "read-consistency": "QUORUM", "appendfsync": "always",
            "write-consistency": "QUORUM", "user-consistency": "", "sentinel-read-port": "0"}
 FIVE = Layout(members=5, copies=3, data_centres=1, is_standalone=True)
 
@@ -59,7 +59,6 @@ def test_a_sloppy_user_is_harmless_without_fallbacks():
     assert told({"user-consistency": "app SLOPPY yes"}, FIVE._replace(members=3)) == ([], [])
 
 
-@pytest.mark.parametrize("name, value", [("appendfsync", "no"), ("user-consistency", "app READ ONE")])
-def test_a_deliberate_limit_is_mentioned(name, value):
-    findings, [remark] = told({name: value})
-    assert not findings and remark.startswith(name)
+def test_a_deliberate_limit_is_mentioned():
+    findings, [remark] = told({"user-consistency": "app READ ONE"})
+    assert not findings and remark.startswith("user-consistency")

@@ -55,6 +55,9 @@ class MemberHost(Protocol):
     def is_reachable(self, member: int) -> bool:
         """Return False once a connection to a member has been tried, unless one is open or being opened."""
 
+    def is_about_to_link(self) -> bool:
+        """Return whether a member that starts has reached another, and has had no time yet to link to it."""
+
     def is_stopping(self) -> bool:
         """Return whether the process has been told to stop."""
 

@@ -493,9 +493,8 @@ class Server:
         end_s = self.loop.time() + KNOWN_S_MAX
         while self.node.is_holding_clients or (
                 self.cluster is not None and self.cluster.cluster_node.document is not None
-                and not self.clock.agreed and self.loop.time() < end_s):
-            if self.cluster is not None and self.cluster.rollback.inquiry.ends_soon:
-                end_s = self.loop.time() + KNOWN_S_MAX
+                and not self.clock.agreed
+                and (self.loop.time() < end_s or self.cluster.member.host.is_about_to_link())):
             await asyncio.sleep(KNOWN_LOOK_S)
         self.node.missing_users.report()
         for door in self.doors:

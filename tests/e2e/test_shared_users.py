@@ -113,6 +113,16 @@ def test_a_returning_node_catches_up_before_its_first_reply(tmp_path):
         assert [logins(node) for node in cluster.nodes] == [AFTER] * 4
 
 
+@pytest.mark.long
+def test_the_wait_for_a_frozen_node_does_not_use_up_the_time_to_catch_up(tmp_path):
+    with Standalone(tmp_path) as cluster:
+        cluster.lose(2)
+        revoke(cluster.admin(0))
+        cluster.freeze(1)
+        cluster[2].start()
+        assert logins(cluster[2]) == AFTER and "revoked logins may work" not in cluster[2].log
+
+
 def is_refused(client):
     """False while the node is no member; it must never serve data."""
     try:

@@ -282,7 +282,8 @@ class SharedUsers(PeerProtocol):
             self.saved.store()
         if self.node.is_holding_clients and not self.give_up_ms:
             self.give_up_ms = now_ms + self.local.env.timers.anywhere(timers.USERS_CATCH_UP)
-        self.look_at_progress(is_overdue=0 < self.give_up_ms <= now_ms)
+        is_overdue = 0 < self.give_up_ms <= now_ms and not self.local.host.is_about_to_link()
+        self.look_at_progress(is_overdue=is_overdue)
 
     def look_at_progress(self, *, is_overdue: bool = False) -> None:
         if self.node.cluster is None or (self.has_caught_up and self.user_set.is_settled):

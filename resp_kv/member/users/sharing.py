@@ -135,7 +135,7 @@ class UserSharing(PeerProtocol):
                 self.give_up_ms = now_ms + self.local.env.timers.anywhere(timers.USERS_CATCH_UP)
             if self.knows_enough():
                 self.let_clients_in()
-            elif now_ms >= self.give_up_ms:
+            elif now_ms >= self.give_up_ms and not self.local.host.is_about_to_link():
                 log.warning("this node has not learned whether the cluster shares its users, and lets "
                             "clients in with those of its files")
                 self.let_clients_in()

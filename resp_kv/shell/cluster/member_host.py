@@ -24,6 +24,9 @@ class ShellMemberHost:
         address = self.membership.address_of(member)
         return address in self.peers.outgoing or address not in self.peers.retries
 
+    def is_about_to_link(self) -> bool:
+        return bool(self.server.cluster.rollback.inquiry.is_about_to_link(self.peers.now_ms))
+
     def is_stopping(self) -> bool:
         return bool(self.server.stopping.is_set())
 

@@ -12,6 +12,7 @@ from cluster.members.seeds import Address
 
 ABSENT_MS = 3000               # for a member that takes no connection, and may be starting too
 SILENT_MS = 6000               # for one whose machine has taken the connection, so that its process exists
+LINKING_MS = 1000              # after the end, for the links to open and bring their first messages
 
 
 class Inquiry:
@@ -24,10 +25,11 @@ class Inquiry:
         self.answered_addresses: set[Address] = set()
         self.listening: set[Address] = set()
         self.first_answer_ms: int | None = None
+        self.ended_ms = 0
 
-    @property
-    def ends_soon(self) -> bool:
-        return self.is_open and self.first_answer_ms is not None
+    def is_about_to_link(self, now_ms: int) -> bool:
+        """Return whether another node has answered, so that whatever waits for links shall not give up."""
+        return self.first_answer_ms is not None and (self.is_open or now_ms < self.ended_ms + LINKING_MS)
 
     def wants(self, address: Address) -> bool:
         """Return whether a connection to this address is of use now."""
@@ -58,4 +60,5 @@ class Inquiry:
         self.is_open = any(waited_ms < (SILENT_MS if address in self.listening else ABSENT_MS)
                            for node_id, address in self.members().items()
                            if node_id not in self.answered_ids and address not in self.answered_addresses)
+        self.ended_ms = now_ms
         return not self.is_open

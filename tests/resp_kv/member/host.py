@@ -18,6 +18,9 @@ class MemoryHost:
     def is_stopping(self):
         return False
 
+    def is_about_to_link(self):
+        return False
+
     def until_next_ms(self, period_ms):
         return period_ms
 

@@ -18,7 +18,7 @@ beside them are for the parts where nothing is hot.
                    (EOPNOTSUPP) is no error: a full disk then shows up one call later, in write
     sync_now       fdatasync. After an error nobody knows which pages reached the disk, and asking
                    again would answer "fine" (the kernel forgets): so the caller must not ask again
-    cut            ftruncate
+    cut            ftruncate; `write` goes on at the new end
 
 A new or renamed file is only sure to be found again after `sync_directory`.
 
@@ -32,10 +32,12 @@ Everything that is made is for its owner alone: the files 0600, the folders 0700
 import errno as errors_of_os
 import fcntl
 import os
+from contextlib import suppress
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
-from engine.files.disk_closer cimport close_soon
+from engine.files.disk_closer cimport close_in_steps, close_soon
 from libc.errno cimport EINTR, EINVAL, ENOSYS, EOPNOTSUPP, EPERM, errno
+from posix.unistd cimport SEEK_END, lseek
 
 from engine.files.disk_cache import matches_disk
 
@@ -223,7 +225,7 @@ cdef class File:
         return 0
 
     cdef int cut(self, uint64_t length) except -1 nogil:
-        if c_ftruncate(self.fd, <off_t>length) != 0:
+        if c_ftruncate(self.fd, <off_t>length) != 0 or lseek(self.fd, 0, SEEK_END) < 0:
             self.fail(errno)
         return 0
 
@@ -290,8 +292,7 @@ cdef class Disk:
         return self.make_file(path, open_descriptor(path, os.O_RDONLY))
 
     def create(self, str path):
-        """A new, empty file, for reading and writing; FileExistsError if it is there already. After a cut,
-        only `write_at` may write to it."""
+        """A new, empty file, for reading and writing; FileExistsError if it is there already."""
         flags = os.O_RDWR | os.O_CREAT | os.O_EXCL
         return self.make_file(path, open_descriptor(path, flags))
 
@@ -378,10 +379,17 @@ cdef class Disk:
 
     def unlink(self, str path):
         """Removes the file; it is no error when it is gone already."""
+        cdef int fd = -1
+        with suppress(OSError):            # a descriptor keeps the blocks from being freed all at once
+            fd = os.open(path, os.O_PATH | os.O_NOFOLLOW)
         try:
             os.unlink(path)
         except FileNotFoundError:
             pass
+        finally:
+            if fd >= 0:
+                with nogil:
+                    close_in_steps(fd)
 
     def link(self, str source, str target):
         """A second name for the same bytes (a checkpoint of an immutable file)."""

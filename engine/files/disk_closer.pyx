@@ -5,10 +5,23 @@ milliseconds for a table or a log segment. Whoever drops the last reference pays
 event loop: a table lives as long as any view or snapshot has it.
 
 The thread begins with the first file, ends when none is left, and never needs the GIL.
+
+A file system may also discard the freed blocks at once, and the log's syncs wait behind that. So a file that
+nobody else has open is first cut shorter step by step.
 """
 
+from libc.stdio cimport snprintf
+from posix.fcntl cimport F_UNLCK, F_WRLCK, O_CLOEXEC, O_WRONLY, fcntl, open
 from posix.stat cimport fstat, struct_stat
-from posix.unistd cimport close
+from posix.types cimport off_t
+from posix.unistd cimport close, ftruncate
+
+cdef extern from "fcntl.h":
+    enum: F_SETLEASE
+    enum: F_SETSIG
+
+cdef extern from "signal.h":
+    enum: SIGURG
 
 cdef extern from "pthread.h" nogil:
     ctypedef unsigned long pthread_t
@@ -23,6 +36,7 @@ cdef extern from "pthread.h" nogil:
 
 cpdef enum:
     LARGE_BYTES = 1 << 20      # a smaller file is freed in less time than a thread takes to begin
+    STEP_BYTES = 4 << 20       # freed at a time
     WAITING_MAX = 32           # each keeps its descriptor meanwhile
 
 cdef pthread_mutex_t lock      # of all below
@@ -38,6 +52,30 @@ cdef void close_soon(int fd) noexcept nogil:
     cdef struct_stat status
     if fstat(fd, &status) != 0 or status.st_nlink != 0 or status.st_size < LARGE_BYTES or not hand_over(fd):
         close(fd)
+
+
+cdef void close_in_steps(int fd) noexcept nogil:
+    """Close the file here and now. If that frees a large one, do it in steps."""
+    cdef struct_stat status
+    cdef char[32] path
+    cdef int writable = -1
+    if fstat(fd, &status) == 0 and status.st_nlink == 0 and status.st_size > STEP_BYTES:
+        snprintf(path, sizeof(path), "/proc/self/fd/%d", fd)
+        writable = open(path, O_WRONLY | O_CLOEXEC)
+    close(fd)
+    if writable < 0:
+        return
+    cdef off_t size = status.st_size if is_only_descriptor(writable) else 0
+    while size > STEP_BYTES and ftruncate(writable, size - STEP_BYTES) == 0:
+        size -= STEP_BYTES
+    close(writable)
+
+
+cdef bint is_only_descriptor(int fd) noexcept nogil:
+    """The kernel grants a write lease only if no process has the file open otherwise. Breaking it would send
+    SIGIO, which ends a process, while SIGURG is ignored."""
+    return (fcntl(fd, F_SETSIG, SIGURG) == 0 and fcntl(fd, F_SETLEASE, F_WRLCK) == 0
+            and fcntl(fd, F_SETLEASE, F_UNLCK) == 0)
 
 
 def handed_over_count():
@@ -69,7 +107,7 @@ cdef void* close_all(void* nothing) noexcept nogil:
         waiting_count -= 1
         fd = waiting[waiting_count]
         pthread_mutex_unlock(&lock)
-        close(fd)
+        close_in_steps(fd)
         pthread_mutex_lock(&lock)
     is_running = False
     pthread_mutex_unlock(&lock)

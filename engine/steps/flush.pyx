@@ -97,9 +97,9 @@ class FlushStep(Step):
     def cleanup(self):
         super().cleanup()
         if self.error is None and self.memtable is not None:
-            self.forget_segments(self.log)
             (<Memtable>self.memtable).retire()
             self.memtable = None
+            self.forget_segments(self.log)
 
 
 def add_all(TableWriter writer, Memtable memtable, RangeDeletes range_deletes, Filter filter=None):

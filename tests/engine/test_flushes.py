@@ -1,10 +1,11 @@
 """A thousand FLUSHALLs leave what one leaves: in memory, in the log's replay and in the manifest."""
 
+import random
 import shutil
 
 import pytest
 
-from engine import Batch
+from engine import Batch, Options
 from engine.files.disk_faulty import FaultyDisk
 
 DATABASES = 16
@@ -59,8 +60,6 @@ def test_a_manifest_that_is_full_of_them_shrinks_at_the_next_start(open_engine):
 @pytest.mark.parametrize("seed", range(4))
 def test_a_lost_repetition_does_not_bring_back_what_the_first_one_deleted(open_engine, tmp_path, seed):
     """The first is in tables by then, and the log that held it is gone; the second is not yet synced."""
-    import random
-
     disk = FaultyDisk()
     engine = open_engine(disk=disk)
     engine.put(b"\1key", b"deleted")
@@ -71,3 +70,16 @@ def test_a_lost_repetition_does_not_bring_back_what_the_first_one_deleted(open_e
     engine.run_steps(kind="flush")
     disk.crash_copy(f"{tmp_path}/data", f"{tmp_path}/crashed", random.Random(seed))
     assert content(open_engine(tmp_path / "crashed")) == {}
+
+
+def test_a_table_is_written_back_while_it_grows(open_engine):
+    def note(operation, path, count):
+        if path.endswith(".sst") and operation in ("write", "write_back"):
+            dirty.append(dirty[-1] + (count if operation == "write" else -count))
+
+    dirty = [0]
+    engine = open_engine(options=Options(memtable_bytes=32 << 20), disk=FaultyDisk(note))
+    for number in range(1500):
+        engine.put(b"%d" % number, random.randbytes(4000))
+    engine.flush()
+    assert engine.stats()["flush_bytes"] > 5 << 20 and max(dirty) < 3 << 20

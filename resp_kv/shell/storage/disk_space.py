@@ -159,7 +159,7 @@ class DiskSpace:
             self.on_growth()
             for step in (most, small):
                 if self.reserve.grow_to(wanted + step + least):
-                    return self.disk.lend_to_log(step)
+                    return step if self.has_plenty(wanted + step) else self.disk.lend_to_log(step)
             is_large = least > STEP_BYTES
             if not (is_large and self.reserve.grow_to(wanted + self.headroom_bytes())):
                 self.become_full()
@@ -169,6 +169,12 @@ class DiskSpace:
         elif least > STEP_BYTES and 2 * least > self.available_bytes() - self.flush_bytes():
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))     # it could not be flushed
         return self.disk.lend_to_log(small)
+
+    def has_plenty(self, count: int) -> bool:
+        """Return whether the log can leave its share in the reserve, since so many bytes are free beside it.
+        Freeing blocks may take the loop milliseconds. If the room is missing, the log draws on the reserve.
+        """
+        return not (self.has_quota or self.bound_bytes) and self.free_bytes() >= count
 
     def measure_room(self) -> Callable[[Any, Sequence[Any]], bool]:
         """Return the test of whether a compaction has room beside those under way. It may use half of the

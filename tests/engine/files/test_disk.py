@@ -22,6 +22,8 @@ def test_append_and_read(disk, tmp_path):
     assert file.read(100, 6) == b"world"
     file.truncate(5)
     assert disk.read_file(f"{tmp_path}/a") == b"hello"
+    file.append(b"!")
+    assert disk.read_file(f"{tmp_path}/a") == b"hello!"
 
 
 def test_create_refuses_an_existing_file(disk, tmp_path):

@@ -83,7 +83,7 @@ class RollbackGuard:
         frame = frame_of("G", annotation=self.safe_sequence)
         for link in links:
             self.reported_to[link.node_id] = self.safe_sequence
-            self.driver.send_link(link, frame)
+            self.driver.send_ahead(link, frame)
         return len(links)
 
     def receive(self, link: Any, sequence: int) -> None:

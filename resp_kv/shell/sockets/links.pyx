@@ -95,6 +95,17 @@ cdef class Links(Turns):
             return True
         return False
 
+    def send_ahead(self, Link link, bytes frame):
+        """Send a frame at once, also in the middle of a batch. It waits for the end of the batch only if
+        frames before it may have to wait for the write of the log."""
+        cdef bint must_wait = link.out.unsent() != 0 and self.engine.dirty()
+        if not link.add(frame):
+            return
+        if must_wait:
+            self.touch_link(link)
+        else:
+            self.flush_link(link)
+
     def flush_now(self):
         """Frames were sent outside a turn (a timer): let them leave."""
         self.flush_links()

@@ -293,6 +293,19 @@ def test_requests_are_not_read_while_many_answers_wait(served, outgoing):
     theirs.close()
 
 
+@pytest.mark.parametrize("has_earlier_frame", [False, True])
+def test_a_frame_that_is_sent_ahead_takes_none_along_before_the_log_is_written(served, has_earlier_frame):
+    ours, theirs = socket.socketpair()
+    served.sockets += [ours, theirs]
+    link = Link(None, True)
+    served.driver.add_link(link, theirs)
+    served.engine.put_record(Record(b"key", b"not in the log yet", 1))
+    if has_earlier_frame:
+        served.driver.send_link(link, frame_of("G", body=b"tells of that write"))
+    served.driver.send_ahead(link, frame_of("G"))
+    assert link.bytes_out == (0 if has_earlier_frame else len(frame_of("G")))
+
+
 def test_what_was_stamped_while_a_batch_took_long_is_not_from_the_future(served):
     """The clock is read after the frames, so it shows no less than the clock of whoever sent them."""
     times, sockets = [], []

@@ -48,6 +48,9 @@ TRAITS = {
 }
 # They change the state of a connection. Redis lets a script run them, without any effect on its caller.
 NOT_IN_SCRIPTS = frozenset(("asking", "readonly", "readwrite"))
+PUBLISHING = frozenset(("publish", "spublish"))
+CONSTANT = frozenset(("echo", "ping"))                 # their replies follow from their words
+BETWEEN_WRITES = PUBLISHING | CONSTANT | {"time"}      # see routing/pipeline/keyless.pyx
 ROUTE_BY_NAME = {name: route for route, names in ROUTES.items() for name in names.split()}
 TRAIT_NAMES = {trait: frozenset(names.split()) for trait, names in TRAITS.items()}
 

@@ -12,7 +12,8 @@ of replies (routing/pipeline/reply_queue.pyx), and the next command may run if i
 
     owed by       may run meanwhile
     the disk      compiled reads; so a client always sees its own writes in its own order
-    replicas      commands with keys, unless theirs are under way (pipeline.pyx); whole transactions
+    replicas      commands with keys, unless theirs are under way (pipeline.pyx); whole transactions;
+                  a few without keys, such as PING and PUBLISH (keyless.pyx)
     a Barrier     all commands (session.pyx)
 
 A command that cannot finish now leaves the connection waiting: its bytes stay unread, and `resume` runs it
@@ -44,7 +45,7 @@ from cluster.quorum.levels import BadLevel
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from resp_kv.commands.call cimport DONE, MUST_WAIT
 from resp_kv.commands.hot_keys.counter cimport command_bytes
-from resp_kv.commands.row cimport EXEC, NO_KEYS, SCRIPT
+from resp_kv.commands.row cimport EXEC, KEYLESS, NO_KEYS, SCRIPT
 from resp_kv.dispatch.departure cimport holds_input, is_long_gone
 from resp_kv.dispatch.dispatcher cimport call_body
 from resp_kv.dispatch.felt_time cimport (
@@ -70,6 +71,7 @@ from resp_kv.commands.full_disk import has_room_for, only_remove
 from resp_kv.commands.permission import check
 from resp_kv.commands.read_port import READ_ONLY, as_read_only
 from resp_kv.commands.reply_limit import check_reply, is_short
+from resp_kv.commands.routes import BETWEEN_WRITES
 from resp_kv.commands.scripts.debugger import note_debug_mode, refuse_debugged
 from resp_kv.commands.scripts.pausing import busy_error, is_paused_as_write
 from resp_kv.errors import CommandError, ProtocolError
@@ -346,9 +348,12 @@ cdef class Connection(Session):
         cdef bint in_multi = self.current_transaction is not None
         if row is None or (are_buffers_full() and not (row.is_write or in_multi)):
             return False
-        return self.traffic.paused == RUNNING and (
-            not self.gated or in_multi or self.may_pass(row)) and (row.deferrable if self.cold else (
-                in_multi or row.first_key != 0 or row.movable_keys or row.name == "multi"))
+        if self.traffic.paused != RUNNING:
+            return False
+        if row.traits & KEYLESS and not (in_multi or self.cold) and row.name in BETWEEN_WRITES:
+            return not self.gated or self.only_restricted
+        return (not self.gated or in_multi or self.may_pass(row)) and (row.deferrable if self.cold else (
+            in_multi or row.first_key != 0 or row.movable_keys or row.name == "multi"))
 
     cdef int wait_for_replies(self) except -1:
         return self.wait(WAIT_DISK if self.cold else WAIT_REPLICAS)

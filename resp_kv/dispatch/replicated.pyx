@@ -38,6 +38,7 @@ from resp_kv.routing.access cimport OVERWRITES, READS_KEY, READS_KEYS, READS_VER
 from resp_kv.routing.execute.command_keys cimport are_together
 from resp_kv.routing.pipeline.batches cimport Words, enqueue_words
 from resp_kv.routing.pipeline.counted_replies cimport end_key_use
+from resp_kv.routing.pipeline.keyless cimport may_publish, start_behind
 from resp_kv.routing.pipeline.pipeline cimport (
     AS_CONTEXT, AS_OK, AS_VALUE, AS_VERSIONS, BEGUN, HELD_BACK, JOINED_USE, Asked, PendingReply, Pipeline,
     check_slot, serves_serial_plainly, slot_in, stored_bytes)
@@ -83,6 +84,9 @@ cdef class ClusterDispatcher(Dispatcher):
         cdef Pipeline pipeline = <Pipeline>c.pipeline
         cdef Py_ssize_t size = c.parser.used
         cdef int turn = NO_TURN
+        if c.replies.count and pipeline is not None and pipeline.delayed_messages and may_publish(c, row):
+            c.wait_for_replies()
+            return WAIT
         if row.route == EXEC:
             if args is not None and pipeline is not None and exec_under_leases(c, self.router):
                 return NO_REPLY
@@ -114,6 +118,7 @@ cdef class ClusterDispatcher(Dispatcher):
             c.traffic.steady_ms = pipeline.coordinator.env.steady_ms()
             if is_new_input:
                 pipeline.written_slot = -1
+                pipeline.batched_left = 0
         return 0
 
     cdef bint wants_prefetch(self, Connection c) noexcept:
@@ -148,9 +153,12 @@ cdef object start_by_router(Connection c, router, Command row, list args):
     outcome = LOCAL
     if row.route != NO_KEYS or c.traffic.observed or c.tracked or c.on_cluster_port or c.pipeline is None:
         outcome = router.start(c, row, args)
+    if c.replies.count and outcome is not HERE and outcome is not STARTED and outcome is not WAIT and (
+            type(c.replies.last) is not Barrier):
+        outcome = start_behind(<Pipeline>c.pipeline, row, args, c.parser.used)
     if outcome is STARTED:
         return STARTED
-    if outcome is WAIT or (c.replies.count and outcome is not HERE and type(c.replies.last) is not Barrier):
+    if outcome is WAIT:
         c.wait_for_replies()
         return WAIT
     return c.run_here(row, args) if outcome is LOCAL or outcome is HERE else outcome
@@ -324,6 +332,8 @@ cdef inline int start_with_keys(Connection c, Pipeline pipeline, Command row,
         return join_batch(c, pipeline, row, key, stored)
     if c.watched and not row.is_write:
         return GENERAL_PATH
+    if pipeline.batched_left and c.is_followed and words == NULL:
+        return GENERAL_PATH if row.is_write else join_batch(c, pipeline, row, key, stored)
     if row.plain:
         return start_plain(c, pipeline, row, words)
     if kind == PLAIN_READ and pipeline.gathering and pipeline.open_batch(stored_key(c, key)) is not None:

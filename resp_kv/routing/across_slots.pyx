@@ -6,6 +6,9 @@ observes commands or keys, and at levels that order plain commands (route.pyx).
 
 Parts start as others finish, so each has its whole time-out and only a few are in memory. After a failure no
 more start, since each might wait for a time-out of its own.
+
+In a pipeline that has met a conflict (pipeline/pipeline.pyx), the parts of a short command join the batches
+of their keys instead, so that the next commands of those keys need not wait.
 """
 
 cimport cython
@@ -26,9 +29,11 @@ from libc.stdint cimport uint64_t
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.routing.access cimport OVERWRITES, READS_KEY
 from resp_kv.routing.execute.job cimport Job, make_job
-from resp_kv.routing.pipeline.pipeline cimport Pipeline, slot_in
+from resp_kv.routing.pipeline.batches cimport enqueue
+from resp_kv.routing.pipeline.pipeline cimport PendingReply, Pipeline, slot_in
 from resp_kv.routing.route cimport ORDERED, kind_of
 
+from cluster.branches import reached
 from cluster.quorum.failure import as_failure, partly_done
 from cluster.quorum.levels import BadLevel
 from resp_kv.commands.reply_limit import ReplyTooLarge
@@ -38,6 +43,7 @@ from resp_kv.resp.held import HeldBytes
 from resp_kv.routing.scatter import HELD_BYTES_MIN, doubt, failure_in
 
 PARTS_MAX, PART_BYTES_MAX = 256, 1 << 20       # under way at a time
+BATCHED_KEYS_MAX, BATCHED_BYTES_MAX = 64, 64 << 10     # of a command whose parts join batches
 # The first answer OK, and the second with an element for each key. All others answer with a count.
 SETTING, GETTING = ("mset", "json.mset"), ("mget", "json.mget")
 
@@ -102,6 +108,14 @@ cdef class Part(Sink):
         return 0 if whole is None else whole.take(self, reply, error)
 
 
+def may_join_batches(Job job, list stored):
+    """Return whether the parts of a client's command shall run in batches."""
+    cdef Pipeline pipeline = job.home.pipeline
+    return (pipeline.batched_left != 0 and len(stored) <= BATCHED_KEYS_MAX and not job.is_serial()
+            and not (job.must_lock or pipeline.traffic.observed or job.home.tracked)
+            and sum(map(len, job.args)) <= BATCHED_BYTES_MAX and len(stored) < pipeline.window)
+
+
 @cython.final
 cdef class ScatteredCommand:
     """Runs a job whose keys are `stored`, and calls `then(reply to the whole, error)`. The error is the first
@@ -164,6 +178,35 @@ cdef class ScatteredCommand:
             self.coordinator.env.call_later(0, self.start_more)
         else:
             self.start_more()
+
+    def join_batches(self, bint silent):
+        """Start it in place of `start`, and reserve its reply, which becomes `then`. Return False if it has
+        to wait, and nothing is done. If only some parts find room, the others start when all keys of the
+        connection are free, and later commands wait for them."""
+        cdef Pipeline pipeline = self.pipeline
+        if pipeline.must_drain() or pipeline.replies.count + len(self.parts) >= pipeline.window:
+            return False
+        while self.started < len(self.parts) and self.enqueue_part(self.parts[self.started]):
+            self.started += 1
+        if not self.started:
+            return False
+        self.is_starting = self.started < len(self.parts)      # so the end of a part starts no other
+        if self.is_starting:
+            reached("only some parts of a command join batches")
+            pipeline.when_keys_free = self.start_more
+        pipeline.is_draining = False
+        self.then = (<object>pipeline.reserve_ordered((), silent)).resolve
+        pipeline.is_draining = self.is_starting
+        return True
+
+    cdef bint enqueue_part(self, Part part) except -1:
+        cdef Job job = self.job_of(part)
+        job.stored = [self.stored[index] for index in part.indexes]
+        if not enqueue(self.pipeline, job, False, True):
+            return False
+        part.whole = self
+        (<PendingReply>self.pipeline.replies.last).then = (<object>part).end
+        return True
 
     def start_more(self):
         cdef Py_ssize_t last = self.started + self.parts_max

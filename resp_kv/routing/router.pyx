@@ -37,7 +37,7 @@ from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import BLOCKED
 from resp_kv.routing.across.scheduler import Scheduler
-from resp_kv.routing.across_slots import ScatteredCommand
+from resp_kv.routing.across_slots import ScatteredCommand, may_join_batches
 from resp_kv.routing.causal_write import CausalWrite
 from resp_kv.routing.durability.counting import Durability
 from resp_kv.routing.durability.questions import DURABILITY
@@ -171,7 +171,8 @@ class Router:
         job.stored = locked_by(row, stored)
         others = touches_others(row, args)
         if not (crosses or job.must_lock) and may_join(job) and (
-                pipeline.gathering or kind_of_job(pipeline.coordinator.roster, job) != PLAIN_READ):
+                pipeline.gathering or pipeline.batched_left
+                or kind_of_job(pipeline.coordinator.roster, job) != PLAIN_READ):
             return STARTED if enqueue(pipeline, job, others, silent(client)) else WAIT
         # MULTI may follow while commands are in flight, and has to know what is watched.
         pending = (pipeline.reserve_exclusive(silent(client)) if others or row.route == WATCH
@@ -209,6 +210,8 @@ class Router:
         if job.row.route != SCATTER:
             raise self.cross_slot(client)
         check_before_scattering(client, job.row.name, job.args)
+        if may_join_batches(job, stored):
+            return STARTED if ScatteredCommand(self, job, stored, None).join_batches(silent(client)) else WAIT
         pending = client.pipeline.reserve(stored, silent(client))
         if pending is None:
             return WAIT

@@ -28,6 +28,7 @@ from cluster.quorum.failure import Cause, Failure, refusal
 from resp_kv.commands.connections.transactions import selected
 from resp_kv.commands.keys.scanning import PAGE_KEYS
 from resp_kv.commands.reply_limit import check_reply, run_within_limit
+from resp_kv.commands.routes import PUBLISHING
 from resp_kv.commands.scripts.drafts import CHANGING_FUNCTIONS, draft_functions
 from resp_kv.errors import CommandError, ScriptKilled
 from resp_kv.messages.events import misses_among
@@ -39,7 +40,6 @@ cdef int SERIAL = levels.SERIAL
 log = logging.getLogger(__name__)
 
 NOBODY = -1, 0
-PUBLISHING = frozenset(("publish", "spublish"))
 OF_ALL_KEYS = frozenset(("keys", "dbsize"))
 PAGES_MAX = 16                     # that such a command reads in one run
 CONDITIONS = {"hsetex": frozenset((b"FNX", b"FXX")), "msetex": frozenset((b"NX", b"XX"))}

@@ -19,4 +19,5 @@ cdef class Batches:
 
 cdef bint may_join(Job job) except -1
 cdef bint enqueue(Pipeline pipeline, Job job, bint touches_others, bint silent) except -1
+cdef bint enqueue_message(Pipeline pipeline, list args) except -1
 cdef bint enqueue_words(Pipeline pipeline, Command row, const Words* words, keys) except -1

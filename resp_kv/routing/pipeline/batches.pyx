@@ -54,6 +54,7 @@ from resp_kv.routing.pipeline.failures import commands_in, count_failures
 log = logging.getLogger(__name__)
 NOT_TRIED = refusal("TIMEOUT earlier commands of this connection have waited too long for their replicas")
 cdef bytes UNREAD_REPLY = b"$-1\r\n"                  # for a connection that discards its replies
+cdef bytes ARRAY_OF_ONE = b"*1\r\n"
 cdef bytes MULTI_LINE = b"*2\r\n$5\r\nmulti\r\n"       # how the first line of a transaction begins
 
 # A batch takes other clients up to half of the first two limits, so that a pipeline is seldom cut in two.
@@ -83,6 +84,7 @@ cdef enum:                         # PendingReply.traits
     IS_NARROW = 32                 # it may read outside its partition, or do more than to change keys
     IS_SILENT = 64
     HAS_EFFECTS = 128
+    IS_WRAPPED = 256               # it travels as a transaction, since it has no key
 
 
 cdef class Batches:
@@ -102,7 +104,7 @@ cdef class Batches:
             for pipeline in batch.clients:
                 del pipeline.gathering[batch.scope]
         for batch in batches:
-            if batch.traits & (IS_NARROW | IS_PRIVATE) and batch.spans_partitions():
+            if batch.may_need_one_partition() and batch.spans_partitions():
                 batch.divide_by_partition(None)
             else:
                 batch.launch()
@@ -139,6 +141,9 @@ cdef class Batch:
         return (self.commands * share < BATCH_COMMANDS_MAX and self.slow * share < BATCH_SLOW_MAX
                 and self.text.size < bytes_max and db == self.db and resp == self.resp
                 and (levels is self.levels or levels.same(self.levels)))
+
+    cdef bint may_need_one_partition(self) except -1:
+        return self.traits & (IS_NARROW | IS_PRIVATE) or (self.traits & IS_BLIND and self.scope < 0)
 
     cdef bint is_far(self) except -1:
         """Return whether its commit may wait for a distant replica, so that round trips count most."""
@@ -293,7 +298,7 @@ cdef class Batch:
             count_failures(self.router.node, self.whole_text()[text_at:text_at + pending.text_bytes],
                            replies)
         self.note_if_slow(pending, text_at)
-        pending.resolve(replies)
+        pending.resolve(replies.removeprefix(ARRAY_OF_ONE) if pending.traits & IS_WRAPPED else replies)
         return at
 
     cdef int end_early(self, Py_ssize_t first, Py_ssize_t text_at, const char* at, const char* end,
@@ -545,6 +550,25 @@ cdef bint enqueue_words(Pipeline pipeline, Command row, const Words* words, keys
     return True
 
 
+cdef bint enqueue_message(Pipeline pipeline, list args) except -1:
+    """Put a PUBLISH or SPUBLISH into the connection's batch of a whole database, if that has not left yet and
+    may publish other messages, by scripts, transactions or events. Return whether it has joined."""
+    cdef Batch batch = <Batch>pipeline.exclusive
+    if batch is None or batch.has_left or not batch.traits & HAS_EFFECTS or not (
+            pipeline.traffic.observed or batch.traits & (HAS_SCRIPT | IS_TRANSACTION)):
+        return False
+    cdef PendingReply pending = reserve(
+        pipeline, batch.db, batch.resp, batch.levels, first_of((<PendingReply>batch.replies[0]).keys),
+        IS_WRAPPED | IS_TRANSACTION | HAS_EFFECTS | IS_PRIVATE * pipeline.owner.restricted)
+    if pending is None:
+        return False
+    cdef Py_ssize_t start = batch.text.size
+    write_command(batch.text, [b"multi", b"1"])
+    write_command(batch.text, args)
+    batch.add(pending, start, 1)
+    return True
+
+
 cdef PendingReply shared_reply(Pipeline pipeline, int db, int resp, Levels levels, int traits):
     """Return the connection's last PendingReply if the next command of its whole database may share it."""
     cdef Batch batch = <Batch>pipeline.exclusive
@@ -560,7 +584,8 @@ cdef PendingReply shared_reply(Pipeline pipeline, int db, int resp, Levels level
 cdef PendingReply reserve(Pipeline pipeline, int db, int resp, Levels levels, keys, int traits):
     """Return a command's PendingReply, with the Batch that it joins, or None if it has to wait.
 
-    Blind commands have batches of their own, one for each partition, because those go on without a leader."""
+    Blind commands have batches of their own, one for each partition, because those go on without a leader.
+    After a conflict they join the others, and only a batch that has nothing else is divided."""
     cdef Batches batches = <Batches>pipeline.batches
     cdef Roster roster = pipeline.coordinator.roster
     cdef PendingReply pending
@@ -571,12 +596,14 @@ cdef PendingReply reserve(Pipeline pipeline, int db, int resp, Levels levels, ke
         if (pending := shared_reply(pipeline, db, resp, levels, traits)) is not None:
             return pending
     cdef Batch batch = <Batch>pipeline.open_batch(first_of(keys))
-    cdef bint is_member = batch is not None, is_blind = traits & IS_BLIND
+    cdef bint is_member = batch is not None, is_blind = traits & IS_BLIND and not pipeline.batched_left
     cdef dict shared = batches.shared[is_blind]
     if is_member:
-        if not batch.has_room(db, resp, levels, 1, BATCH_BYTES_MAX) or (
-                len(batch.clients) > 1 and (traits & IS_PRIVATE or batch.traits & IS_BLIND > is_blind
-                                            or (traits & HAS_EFFECTS and goes_another_way(batch, traits)))):
+        if not batch.has_room(db, resp, levels, 1, BATCH_BYTES_MAX):
+            return None
+        if len(batch.clients) > 1 and (traits & IS_PRIVATE or batch.traits & IS_BLIND > is_blind
+                                       or (traits & HAS_EFFECTS and goes_another_way(batch, traits))):
+            pipeline.note_conflict()
             return None
     else:
         scope = (roster.scope_of(first_of(keys)) if is_blind
@@ -677,6 +704,8 @@ cdef int note_batched(PendingReply pending, client, const char* text, Waits wait
     cdef const char* start
     cdef uint64_t usec = felt_usec(pending)
     cdef int number
+    if pending.traits & IS_WRAPPED:
+        text = behind_reply(text, end)
     for number in range(pending.commands):
         start, text = text, behind_reply(text, end)
         if not calls.admits(name_in(start, end), &waits, usec, pending.pipeline.coordinator.env.monotonic_ms):

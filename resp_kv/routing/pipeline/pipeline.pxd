@@ -63,6 +63,7 @@ cdef class PendingReply(Reply):
     cdef Py_ssize_t text_bytes             # that its commands take in the batch
     cdef int commands                      # how many these are; a transaction counts as one
     cdef int traits                        # see batches.pyx
+    cdef object then                       # takes its reply and error, if it is a part of a command; or None
     cdef readonly object error
     cdef Command row                       # that has failed if the reply is an error, or None
     cdef bint found
@@ -117,6 +118,10 @@ cdef class Pipeline:
     cdef readonly bint alone               # something is under way that may touch any key
     cdef bint is_batching                  # its last command joined a Batch, whose leader reads the keys
     cdef readonly dict gathering           # scope (Roster.wide_scope_of) -> the Batch that has not left yet
+    cdef bint is_draining                  # nothing starts at replicas until all replies have come
+    cdef object when_keys_free             # called when `busy` has become empty, or None
+    cdef int batched_left                  # so many more join a Batch even if they are plain
+    cdef int delayed_messages              # PUBLISH commands that stand in `replies`: see keyless.pyx
     cdef int expect(self, Py_ssize_t value_bytes) noexcept
     cdef bint may_read(self, bytes stored) except -1
     # What it has written since a WAITAOF last found it on all disks: see durability/counting.py
@@ -153,6 +158,8 @@ cdef class Pipeline:
     cdef bint is_all_in(self, batch) except -1
     cdef int take(self, PendingReply pending, object key) except -1
     cdef PlainOutcome hold_back(self, bytes stored) except *
+    cdef bint note_conflict(self) noexcept
+    cdef bint must_drain(self) noexcept
     cdef int release(self, PendingReply pending) except -1
     cdef int measure(self, Meter meter, Command row, uint64_t nsec, str error, bint readonly) except -1
     cdef int wake(self) except -1

@@ -8,6 +8,10 @@ its own commands as if they ran one by one. In a whole database other clients se
 under way there beside one batch or one other command, except for the plain reads and writes of the lower
 levels.
 
+A pipeline that has had to wait for one of its keys is likely to do so again, as with pairs of SET and EXPIRE,
+and each wait takes a round trip and a sync. So it then waits for all its replies, and sends the rest of its
+input in batches, whose leaders keep the order. Its plain reads and writes join those, too.
+
 Values may have megabytes, so the number of commands in flight follows their size: it shrinks at once to what
 makes window_bytes, and grows by one with each reply. A GET goes by the size of this node's own version; where
 that is not at hand, a connection starts with few.
@@ -191,12 +195,18 @@ cdef class PendingReply(Reply):
         if self.use != JOINED_USE and not time_single(self, ending_waits()):
             self.args = self.written = None
         pipeline.release(self)
+        if pipeline.when_keys_free is not None and not pipeline.busy and pipeline.only_batch is None:
+            pipeline.coordinator.env.call_later(0, pipeline.when_keys_free)
+            pipeline.when_keys_free = None
         self.end_turn()
         pipeline.window = min(pipeline.window + 1, TICKETS_MAX)
         pipeline.blind_window = min(pipeline.blind_window + 1, TICKETS_MAX)
         if self.value is not None:
             pipeline.expect(PyBytes_GET_SIZE(self.value) // max(self.commands, 1))
-        if self.error is not None:
+        if self.then is not None:
+            then, reply, self.then, self.value = self.then, self.value, None, None
+            then(reply, self.error)
+        elif self.error is not None:
             for _ in range(max(self.commands, 1)):
                 pipeline.note_error(self.error)
         elif self.use != JOINED_USE and is_error(self):        # a batch counts those of its commands
@@ -504,11 +514,16 @@ cdef class Pipeline:
         keys, or everything in a whole database."""
         if touches_others:
             keys = first_of(keys)
+        if self.must_drain():
+            return None
         if not self.replies.count and not self.writing and not self.alone and not self.busy:
             self.only_batch = batch
-        elif self.replies.count >= self.window or (
-                batch is not self.only_batch and not self.may_join(batch, keys, touches_others)):
+        elif self.replies.count >= self.window:
             return None
+        elif batch is not self.only_batch and not self.may_join(batch, keys, touches_others):
+            self.note_conflict()
+            return None
+        self.batched_left -= self.batched_left != 0
         self.is_batching = self.has_started = True
         cdef PendingReply pending = pending_reply(self, AS_BYTES, JOINED_USE, silent)
         pending.batch, pending.keys = batch, keys
@@ -625,37 +640,37 @@ cdef class Pipeline:
 
     cdef int take(self, PendingReply pending, object key) except -1:
         """Stand in the line, if nothing under way is in the way."""
-        if self.alone or self.replies.count >= self.window:
+        if self.must_drain() or self.alone or self.replies.count >= self.window:
             return 0
         self.enter_only_batch()
         if pending.use == SOLE_USE:
             for one in key:
                 if one in self.busy or is_reserved(self, one):
-                    return 0
+                    return self.note_conflict()
             for one in key:
                 self.busy[one] = SOLE_USE
         elif pending.use == ORDERED_USE:
             for one in key:
                 uses = self.busy.get(one, ORDERED_USE)
                 if type(uses) is not int or uses < ORDERED_USE or is_reserved(self, one):
-                    return 0
+                    return self.note_conflict()
             for one in key:
                 self.busy[one] = self.busy.get(one, SOLE_USE) + 1
         elif is_reserved(self, key):
-            return 0
+            return self.open_batch(key) is None and self.note_conflict()
         else:
             uses = self.busy.get(key)
             if uses is None:
                 self.busy[key] = pending.use
             elif type(uses) is not int:
-                return 0
+                return self.open_batch(key) is None and self.note_conflict()
             elif pending.use == READ_USE and uses < WRITE_USE:
                 self.busy[key] = uses + READ_USE
             elif pending.use == WRITE_USE and WRITE_USE <= uses < SOLE_USE:
                 self.busy[key] = uses + WRITE_USE
                 pending.follows_id = last_write_of(self.replies, key)
             else:
-                return 0
+                return self.note_conflict()
         pending.keys = key
         self.has_started = True
         self.coordinator.roster.commands += 1
@@ -664,6 +679,20 @@ cdef class Pipeline:
         self.writing += pending.use != READ_USE
         self.replies.add(pending)
         return 1
+
+    cdef bint note_conflict(self) noexcept:
+        """A command has to wait for an earlier one of its key. Return False.
+
+        Without draining, two keys could take turns at waiting for each other's batch. A write at ONE stays
+        plain in a cluster with distant nodes, since its batch might travel to one of them."""
+        self.is_draining = True
+        if self.write_level != 1 or not self.coordinator.roster.farthest_ms:
+            self.batched_left = TICKETS_MAX
+        return False
+
+    cdef bint must_drain(self) noexcept:
+        self.is_draining &= self.replies.count != 0
+        return self.is_draining
 
     cdef int release(self, PendingReply pending) except -1:
         """Free what a command has reserved. In a spread database, those of one batch, partition and

@@ -19,7 +19,7 @@ def has_blocked(nodes, count):
 
 def test_a_command_that_waits_for_an_earlier_reply_is_not_blocked(nodes):
     nodes.lose_frames(lambda frame: True)
-    nodes.begin(2, "GET counter", "PING")
+    nodes.begin(2, "GET counter", "CLIENT ID")
     assert any(client.is_waiting for client in nodes[2].rig.node.clients.values()) and has_blocked(nodes, 0)
 
 

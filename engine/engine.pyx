@@ -642,11 +642,15 @@ cdef class Engine:
         if not sync.ran:
             raise ValueError("this sync was not run")
         if sync.error is not None:
-            self.refused = Poisoned(f"an fsync of the log failed ({sync.error}); "
-                                    "restart to find out what was stored")
-            self.folder.mark_failed_sync()
+            self.note_failed_sync(sync.error)
             return
         self.note_synced(sync.position)
+
+    def note_failed_sync(self, error):
+        """Refuse all writes, and have the next start distrust the log. For an owner that syncs the current
+        segment by itself."""
+        self.refused = Poisoned(f"an fsync of the log failed ({error}); restart to find out what was stored")
+        self.folder.mark_failed_sync()
 
     def note_synced(self, position):
         """The log up to there is on the disk, or is not needed any more."""

@@ -69,6 +69,10 @@ cdef class Environment:
         """The processor time that this node's loop has used so far."""
         return 0
 
+    def running_sync_ms(self):
+        """For how long the present sync of the log has run, or 0."""
+        return 0
+
     def hold(self, bytes value):
         """Return what keeps a long value while its request waits; `bytes()` of that gives it back."""
         return value

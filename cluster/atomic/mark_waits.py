@@ -24,7 +24,6 @@ LOOK_MS = 50
 WAITERS_MAX = 10_000
 PASSES_MAX = 2
 RESERVED = 0                           # in place of a lane, where a key is reserved or pinned
-PLAIN_WAIT_MS = 850                    # for a pin; with the next look and its commit, under a second
 
 
 @dataclass(slots=True, order=True)
@@ -95,9 +94,11 @@ class MarkWaits:
         if self.waiting >= WAITERS_MAX:                    # it would be refused
             return False
         timeout_ms = task.levels.write_timeout_ms
+        wait_ms = min(self.env.timers.anywhere(timers.PIN),
+                      timeout_ms // 2 + self.env.timers.anywhere(timers.SYNCS))
         waiter = self.waiters.get(execution)
         return bool(pin.delays_plain_writes and not execution.coordinator.defaults.is_short(timeout_ms) and (
-            waiter is None or self.env.monotonic_ms < waiter.since_ms + min(PLAIN_WAIT_MS, timeout_ms // 2)))
+            waiter is None or self.env.monotonic_ms < waiter.since_ms + wait_ms))
 
     def is_reserved(self, key: bytes, asker: Any, age_hlc: int) -> bool:
         """Return whether the step of an attempt of this age has to leave a stored key to an earlier

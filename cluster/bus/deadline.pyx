@@ -9,6 +9,7 @@ waits has a time-out, and under a series of faults they would add up. So one Dea
     a node is busy, or reports progress    `renew`: it begins again
     a long run, or values of megabytes     `extend`: by as long as they may take
     the cluster is overloaded              attempts may begin for ten time-outs
+    syncs are slow                         attempts may begin for as much longer as they may take
     a long queue moves at a distance       `renew_in_queue`: it begins again, within those ten time-outs
     this node has stood still              that time does not count
 
@@ -23,6 +24,7 @@ them.
 cimport cython
 
 from cluster.quorum.failure import Cause
+from cluster.timing import timers
 
 ATTEMPTS_MAX = 8
 PAUSE_MS = 10                  # before the next attempt, for each that has failed
@@ -105,6 +107,9 @@ cdef class Deadline:
             self.renew(roster)
         elif roster.env.monotonic_ms < roster.overload_ms and not roster.defaults.is_short(self.timeout_ms):
             self.last_ms = max(self.last_ms, min(roster.running_ms(), self.began_ms + span_ms))
+        if roster.env.timers.slowest_ms and not roster.defaults.is_short(self.timeout_ms):
+            self.last_ms = max(self.last_ms, self.began_ms + self.span_ms + <int64_t>(
+                SPAN_TIMEOUTS * roster.env.timers.anywhere(timers.SYNCS)))
         return 0
 
 

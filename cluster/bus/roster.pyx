@@ -110,10 +110,9 @@ cdef class Roster:
         """Copy the distances and timers that every request looks at."""
         self.farthest_ms = self.env.timers.farthest_ms
         for member in range(len(self.members)):
-            distance_ms = self.env.timers.distance_ms(member)
-            self.silence.distance_ms[member] = distance_ms
-            self.silence.silent_ms[member] = timers.SILENT.at(distance_ms)
-            self.silence.unresponsive_ms[member] = timers.UNRESPONSIVE.at(distance_ms)
+            self.silence.distance_ms[member] = self.env.timers.distance_ms(member)
+            self.silence.silent_ms[member] = self.env.timers.of(timers.SILENT, member)
+            self.silence.unresponsive_ms[member] = self.env.timers.of(timers.UNRESPONSIVE, member)
 
     cpdef uint32_t distance_of(self, Plan plan, uint32_t positions) noexcept:
         """Return the round trip to the farthest of these replicas that lives, or 0 if all are near."""

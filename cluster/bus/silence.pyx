@@ -10,7 +10,8 @@ enough, and the first answer ends it. This node judges for itself and tells nobo
 Answers come from what is sent to a member anyway: writes go to all replicas. A read is sent to a silent
 one besides, now and then, so that a node which only reads finds out, too.
 
-A distant member has as much more time as its answers travel (timing/timers.py).
+A distant member has as much more time as its answers travel, and one with a slow disk as they wait for its
+syncs (timing/timers.py).
 
 A member that refuses to be read, since its lost data is being refilled, is asked last, too, for a while.
 

@@ -179,7 +179,7 @@ cdef int check_frame(const Frame* frame) except -1:
         if status == APPLIED:
             check_version(frame, False)
     elif kind == ACKNOWLEDGE:
-        need(status <= DRIFTED or status == BESIDE or status == STALE or status == MISSED)
+        need(status <= DRIFTED or status in (BESIDE, STALE, WORKING, MISSED))
     elif kind == OUTCOME:
         need(SUCCESS <= status <= OVERTAKEN or (status == PAIRED and not frame.header.flags & DELEGATED))
     elif kind == DISK_FULL:

@@ -74,6 +74,7 @@ class Election:
         self.deferred: dict[int, Callable[[], None]] = {}      # candidate -> its answer
         self.pauses: list[tuple[int, Callable[[], None]]] = []     # see `between_entries`
         self.term = self.since = self.began_ms = 0             # of the campaign; no term: there is none
+        self.is_term_by_clock = False                          # and not merely the next one
         self.ballots: dict[int, Ballot] = {}
         self.ask_ms: dict[int, int] = {}                       # member -> when it is asked next
         self.unable: dict[int, str] = {}
@@ -96,8 +97,9 @@ class Election:
         return self.roster.plans[self.log.partition]
 
     def length_ms(self, timer: timers.Timer) -> int:
-        """Return the length of a timer at the distance of this log's voters."""
-        return timer.at(self.roster.distance_at(self.plan, self.leader.level))
+        """Return the length of a timer at the distance of this log's voters, and with their disks."""
+        return timer.at(self.roster.distance_at(self.plan, self.leader.level),
+                        self.env.timers.sync_ms(self.plan.replicas))
 
     def is_distant(self) -> bool:
         """Return whether this log's voters are so far apart that an election delays commands noticeably."""
@@ -211,7 +213,7 @@ class Election:
             self.leader.propose_empty()
 
     def refuse_overdue(self) -> None:
-        now_ms, waiters = self.env.monotonic_ms, self.waiters
+        now_ms, waiters = self.env.monotonic_ms - self.length_ms(timers.SYNCS), self.waiters
         self.waiters = [waiter for waiter in waiters if now_ms < waiter.leader_due_ms]
         for waiter in waiters:
             if now_ms >= waiter.leader_due_ms:
@@ -343,7 +345,7 @@ class Election:
             self.give_up(outcome.not_promised(next(iter(self.unable.values()))), True)
         elif former := self.logs.awaited_election(plan, self.log.is_local):
             self.wait_for(former)
-        elif self.has_won(plan, need, voters):
+        elif self.has_won(plan, need, voters) and not self.awaits_quicker_votes(plan, need, voters):
             self.take_office(plan)
         elif self.waiters and self.lacks_voters(plan, need):
             self.has_changed = True        # a campaign that establishes a term goes on
@@ -391,7 +393,8 @@ class Election:
         """The counter follows the clock, so a node that lost its last promise does not repeat a term."""
         if not self.term:
             self.began_ms = self.env.monotonic_ms
-        counter = max((above >> MEMBER_BITS) + 1, (self.term >> MEMBER_BITS) + 1, self.env.clock.now_ms)
+        least = (max(above, self.term) >> MEMBER_BITS) + 1
+        counter, self.is_term_by_clock = max(least, self.env.clock.now_ms), self.env.clock.now_ms > least
         self.term, self.since = counter << MEMBER_BITS | self.roster.me, self.plan.since
         self.ballots, self.ask_ms, self.unable, self.yielding = {}, {}, {}, set()
 
@@ -412,6 +415,24 @@ class Election:
             return False
         return bool(need.is_met(self.counted(plan))
                     or self.are_all(plan, need, positions_of(plan, [*self.ballots, self.roster.me])))
+
+    def awaits_quicker_votes(self, plan: Any, need: Any, voters: list[int]) -> bool:
+        """Return whether the others will be a majority well before this node could sync its own promise."""
+        if not self.may_spare_promise() or self.are_others_enough(plan):
+            return False
+        half_ms = self.env.timers.sync_ms([self.roster.me]) // 2
+        quicker = [member for member in voters if member != self.roster.me and member not in self.unable
+                   and self.roster.is_responsive(member) and self.env.timers.sync_ms([member]) < half_ms]
+        return bool(self.env.monotonic_ms < self.began_ms + half_ms
+                    and need.is_met(positions_of(plan, quicker)))
+
+    def may_spare_promise(self) -> bool:
+        """Return whether this node, whose syncs are slow, may lead before its promise is synced, if the other
+        votes are a majority. Should it lose that promise, only the clock keeps it from repeating the term."""
+        return self.roster.me in self.env.timers.sync_times and self.is_term_by_clock
+
+    def are_others_enough(self, plan: Any) -> bool:
+        return bool(plan.need_of(self.leader.level, True).is_met(self.counted(plan) & ~(1 << plan.mine)))
 
     def counted(self, plan: Any) -> int:
         """Return the positions of the replicas whose votes count."""
@@ -437,6 +458,7 @@ class Election:
     def take_office(self, plan: Any) -> None:
         best = self.best_ballot(plan)
         check_victory(self, plan, best)
+        needs_own_vote = not (self.may_spare_promise() and self.are_others_enough(plan))
         term, tail = self.term, tail_versions(best.tail)
         self.term, self.ballots = 0, {}
         if any(version.newest_hlc >> 16 > self.env.clock.now_ms + WRONG_CLOCK_MS for version in tail):
@@ -446,7 +468,7 @@ class Election:
         try:
             self.log.promise(term)
             self.follows_open_term = self.log.is_undecided or bool(tail)
-            self.leader.begin(plan, term, tail)
+            self.leader.begin(plan, term, tail, needs_own_vote)
         except StoreError as error:
             self.give_up_for_room(error)
             return

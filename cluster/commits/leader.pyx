@@ -39,7 +39,7 @@ from cluster.bus.waits cimport FOR_FSYNC, THIS_NODE, charge, swap_ending
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPEND, APPENDED, APPLIED, APPLY, AT_ONCE, GAP, HIGHER_TERM, LOCAL_LOG, LOGGED, MAY_HAVE,
     NOTHING, RECOVERED, STORED, STRICT, UNCOUNTED, Frame, Header, complaint_in, make_frame, zero,
-    AFTER_NOTE, BEFORE_SYNC, HEARD, SYNC_NOTE, WANTS_HEARD,
+    AFTER_NOTE, BEFORE_SYNC, HEARD, SYNC_NOTE, WANTS_HEARD, WORKING,
 )
 from cluster.centre_relay.fanout cimport ask_replicas
 from cluster.commits.entries cimport BodyWriter, new_writer
@@ -123,13 +123,13 @@ cdef class Leader:
 
     # -- for the election ---------------------------------------------------------------------
 
-    def begin(self, Plan plan, uint64_t term, list tail):
+    def begin(self, Plan plan, uint64_t term, list tail, bint needs_own_vote=True):
         """Lead in a term. The `tail`, the Versions of the most advanced log among the voters, becomes its
         first entry, and no command runs before that is complete.
 
         Where a majority takes several followers, an empty entry comes first even without a tail: a rival
-        candidate could otherwise leave a command logged by too few, and its outcome unknown. Raises
-        StoreError."""
+        candidate could otherwise leave a command logged by too few, and its outcome unknown. Unless it
+        `needs_own_vote`, entries leave before its promise is synced. Raises StoreError."""
         if term != self.log.promised or self.queue:
             self.env.halt(f"log {self.log.group} has promised term {self.log.promised}, and its leader "
                           f"begins term {term} with {len(self.queue)} entries in flight")
@@ -137,7 +137,7 @@ cdef class Leader:
         self.voters = plan.near if self.log.is_local else plan.everywhere
         self.term, self.complete, self.lease_ms, self.resent = term, 0, 0, {}
         self.durable, self.has_hurried = 0, False
-        self.awaits_promise = self.roster.defaults.wait_for_sync
+        self.awaits_promise = self.roster.defaults.wait_for_sync and needs_own_vote
         if self.awaits_promise:
             self.writes.commits.after_sync(partial(self.promise_is_synced, term))
         self.is_draining, self.is_recovering = False, bool(tail) or not all([
@@ -504,6 +504,10 @@ cdef class Entry(Course):
             acknowledgement.header.hlc, frame = request.hlc, &acknowledgement
         if frame.kind != ACKNOWLEDGE or not self.size:
             return 0
+        if frame.header.status == WORKING:
+            if self.is_applying() and not request.is_blocked():
+                self.leader.writes.receive(request, position, frame)
+            return 0
         if frame.header.status == NOTHING:
             return send_body(self, position)
         if self.phase < CHOSEN:            # the follower has applied it at once
@@ -646,6 +650,8 @@ cdef class Entry(Course):
             self.request.expose(PERHAPS_STORED)
         if self.is_early:
             tally.unsynced |= self.logged & mine
+        if overlaps_syncs(leader) and leader.env.timers.slowest_ms:
+            tally.lose(slow_readers(self))
         return leader.writes.apply_chosen(self.request)
 
     cdef int extend_lease(self) except -1:
@@ -785,6 +791,17 @@ cdef int propose(list entries, int level, uint32_t timeout_ms, Proposer proposer
         entry.request.tally.ask(1 << entry.plan.mine)
     leader.writes.commits.after_sync(partial(send_synced, entries))
     return 0
+
+
+cdef uint32_t slow_readers(Entry entry) except? 0:
+    """Return the followers that read alone, and would apply a chosen entry only after a slow sync. They get
+    it once more, as a write, and say at once that they have heard of it (requests/answers.pyx)."""
+    cdef uint32_t readers = entry.leader.writes.spares.readers(entry.plan) & ~entry.logged, slow = 0
+    cdef int position
+    for position in range(entry.plan.count if readers else 0):
+        if entry.plan.members[position] in entry.leader.env.timers.sync_times:
+            slow |= 1 << position
+    return readers & slow
 
 
 cdef inline bint overlaps_syncs(Leader leader) noexcept:

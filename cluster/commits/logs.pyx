@@ -253,6 +253,7 @@ cdef class CommitLogs(FrameHandler):
         cdef ReplicaLog log
         cdef Plan plan
         cdef bint is_ending
+        cdef bint are_near = not (self.roster.farthest_ms or self.coordinator.env.timers.slowest_ms)
         near_ms, draw = timers.ABANDONED.at(0), self.coordinator.env.random.random
         for group, seen in list(self.watched.items()):
             leader = self.leaders[group]
@@ -267,7 +268,7 @@ cdef class CommitLogs(FrameHandler):
                 del self.watched[group]
                 leader.log.is_watched = False
             elif seen is None or seen[0] != (log.accepted, log.last):
-                wait_ms = leader.election.length_ms(timers.ABANDONED) if self.roster.farthest_ms else near_ms
+                wait_ms = near_ms if are_near else leader.election.length_ms(timers.ABANDONED)
                 due_ms = now_ms + wait_ms * (1 + draw()) * log.may_vote
                 self.watched[group] = (log.accepted, log.last), due_ms
             elif now_ms >= seen[1] and not self.may_be_in_flight(leader.log, now_ms - int(seen[1])):

@@ -16,7 +16,7 @@ from cluster.bus.wire cimport (
     ACKNOWLEDGE, ANNOUNCES, APPLIED, AWAITED, BESIDE, BUNDLE, DRIFTED, EXECUTE, HINT, HINTED, INSISTS, INTENT,
     LAST_ROUND, MISSED, NOTHING, PASSES_PINS, QUIET, READ, REFUSED, REPLY, SAME, STALE, STRICT, SUPERSEDED,
     SWEEP, TOMBSTONE, VERSION, VOUCHED, WRITE, Header, make_frame, row_in, take_frame, versions_in, zero,
-    BEFORE_SYNC,
+    BEFORE_SYNC, WORKING,
 )
 from cluster.errors import StoreError
 from cluster.leases.bypasses cimport BYPASSED
@@ -282,6 +282,8 @@ cdef class Answers:
         if frame.kind == BUNDLE and frame.header.flags & BEFORE_SYNC:
             header.flags |= BEFORE_SYNC
             self.commits.confirm_after_sync(link, header.request, 1, header.since)
+        elif self.roster.defaults.wait_for_sync and self.env.timers.slowest_ms:
+            say_heard(self, link, frame, header)
         return self.env.answer(link, make_frame(
             ACKNOWLEDGE, <Header*>&header, b"", 0, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)))
 
@@ -311,6 +313,17 @@ cdef class Answers:
         with suppress(StoreError):
             self.env.when_loaded(partial(self.again, member, link, copy_of(frame)))
         return 0
+
+
+cdef int say_heard(Answers answers, object link, const Frame* frame, AckHeader header) except -1:
+    """Send WORKING ahead of an acknowledgement that waits for a slow sync. A write that names this replica,
+    as a lease holder or a leader, then counts with the syncs of the others."""
+    if header.status not in (APPLIED, SUPERSEDED, BESIDE) or header.since == 0 or frame.kind == SWEEP:
+        return 0
+    if answers.roster.defaults.overlaps_syncs and answers.roster.me in answers.env.timers.sync_times:
+        header.status, header.flags = WORKING, BEFORE_SYNC
+        answers.env.answer(link, make_frame(ACKNOWLEDGE, <Header*>&header, b"", 0, b"", 0))
+    return 0
 
 
 cdef inline bint passes_pin(Answers answers, int member, const Frame* frame) except -1:

@@ -327,6 +327,8 @@ cdef class Coordinator:
     def tick_requests(self):
         """Time-outs, hedges, leases and elections: every 10 ms while any are under way."""
         self.roster.work.slot = NO_WORK
+        if self.commits.wanted_position > self.commits.synced_position and self.standings is not None:
+            self.standings.sync_reports.look()
         self.requests.tick()
         self.leases.tick()
         ask_again_when_due(self.writes)

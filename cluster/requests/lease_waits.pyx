@@ -67,7 +67,7 @@ cdef class LeaseWaits:
         for request in waiting:
             if request.result != OPEN or not request.tally.bound or not request.ask_again_ms:
                 request.ask_again_ms = 0         # a later acknowledgement may be held back again
-            elif request.ask_again_ms > now_ms:
+            elif request.ask_again_ms + syncs_ms(self.grantor.env.timers, request) > now_ms:
                 self.waiting.append(request)
             else:
                 yield request
@@ -80,6 +80,15 @@ cdef void hold_ack(Write request, int position, int named, uint32_t left_ms) noe
         request.tally.bound |= 1 << position
         request.named[position] = named
         request.named_ms[position] = <uint16_t>min(left_ms, <uint32_t>UINT16_MAX)
+
+
+cdef uint64_t syncs_ms(object lengths, Write request) except? 0:
+    """Return how much later the named replicas may answer that have not yet, because of their syncs."""
+    if not lengths.slowest_ms:
+        return 0
+    cdef uint32_t awaited = awaited_by(request) & request.tally.open & ~request.tally.heard
+    return lengths.among(timers.NAMED_SYNC, [member for position, member in enumerate(request.plan.replicas)
+                                             if awaited >> position & 1])
 
 
 cdef uint32_t longest_hold_ms(Write request) noexcept:

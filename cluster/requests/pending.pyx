@@ -31,6 +31,7 @@ from cluster.timing import timers
 
 LATE_AT_ONCE = 100
 LOOK_AGAIN_MS = 5
+SYNCS_LOOK_MS = 100
 VERDICT_SHARE_MS_MAX = 70      # of a quarter of the time-out, see `awaits_verdict`
 
 cdef double HEDGE_MS_MIN = timers.HEDGE.near_ms
@@ -423,7 +424,7 @@ cdef class Requests:
         """A client in a hurry is told sooner than answers are given up: who has not answered yet may be far
         away, and need no hint."""
         cdef uint64_t now_ms = self.env.monotonic_ms, heard_until_ms = 0
-        if self.awaits_transfer(request) or (request.result == OPEN and (
+        if self.awaits_transfer(request) or self.awaits_syncs(request) or (request.result == OPEN and (
                 self.awaits_verdict(request) or self.awaits_work(request) or self.awaits_stream(request))):
             return
         charge_silence(self.roster, request)
@@ -449,6 +450,19 @@ cdef class Requests:
         request.timeout_ms = end_ms - request.began_ms
         request.deadline.extend(self.roster, end_ms - now_ms)
         self.await_expiry(request, end_ms - now_ms)
+        return True
+
+    def awaits_syncs(self, Request request):
+        """Return whether a request goes on, because its replicas' syncs are slow. That is decided only now,
+        since they may have been quick when it began. A client with a short time-out keeps it."""
+        if not self.env.timers.slowest_ms or self.defaults.is_short(request.timeout_ms):
+            return False
+        cdef uint64_t now_ms = self.env.monotonic_ms
+        cdef uint64_t end_ms = request.began_ms + request.timeout_ms + self.env.timers.among(
+            timers.SYNCS, request.plan.replicas)
+        if now_ms >= end_ms:
+            return False
+        self.await_expiry(request, min(end_ms - now_ms, SYNCS_LOOK_MS))
         return True
 
     def awaits_verdict(self, Request request):
@@ -525,8 +539,12 @@ cdef uint32_t way_of(Roster roster, Request request) noexcept:
 
 
 cdef int queue_hedge(Requests requests, Request request) except -1:
+    cdef uint64_t wait_ms = 0
+    if type(request) is Write and requests.env.timers.slowest_ms:
+        wait_ms = requests.env.timers.among(timers.FORWARDED, request.plan.replicas)
     if request.distance_ms:
-        wait_ms = max(timers.HEDGE.at(request.distance_ms), patience_ms(requests.far_usual_ms))
+        wait_ms += max(timers.HEDGE.at(request.distance_ms), patience_ms(requests.far_usual_ms))
+    if wait_ms:
         heappush(requests.distant, (request.began_ms + wait_ms, request.id))
     else:
         requests.slow.append(request)

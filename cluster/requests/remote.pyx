@@ -204,6 +204,8 @@ cdef class RemoteCommands(Course):
             sink.deadline.timeout_ms = max(sink.deadline.timeout_ms, timeout_ms)
             if self.roster.farthest_ms and hops == 0 and timeout_ms >= self.roster.defaults.write_timeout_ms:
                 timeout_ms = self.distant_timeout_ms(key, level, timeout_ms, sink.deadline)
+        if hops == 0 and self.env.timers.slowest_ms and timeout_ms >= self.roster.defaults.write_timeout_ms:
+            timeout_ms += self.env.timers.among(timers.SYNCS, self.roster.plan_of(key).replicas)
         cdef ForwardedJob request = ForwardedJob.__new__(ForwardedJob)
         self.requests.add(request, self, self.roster.plan_of(PyBytes_AS_STRING(key)), sink, level, timeout_ms)
         request.cut_off_ms = now_ms + self.patience_ms(timeout_ms)

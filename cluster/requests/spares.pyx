@@ -56,6 +56,9 @@ cdef class Spares:
         """Return those of some replicas that are likely to answer at once."""
         cdef uint32_t silent
         cdef uint32_t doubtful = self.roster.asked_last(plan, &silent) | self.roster.demoted[plan.partition]
+        if self.roster.defaults.wait_for_sync:
+            for member in self.roster.env.timers.sync_times:
+                doubtful |= bit_of(plan, member)
         return positions & plan.near & ~doubtful
 
     cdef uint32_t next_urgent(self, Plan plan, uint32_t candidates) noexcept:

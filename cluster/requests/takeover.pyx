@@ -232,7 +232,8 @@ cdef class Probe(WritersOwnSink):
         return 0
 
     def length_ms(self, timer, Write request):
-        return timer.at(self.course.roster.distance_at(request.plan, request.level))
+        return timer.at(self.course.roster.distance_at(request.plan, request.level),
+                        self.course.env.timers.sync_ms(request.plan.replicas))
 
     def give_up(self):
         cdef Write request = self.write()

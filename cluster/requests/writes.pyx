@@ -24,7 +24,7 @@ from cluster.bus.waits cimport FOR_DISK_READ, FOR_LOCK, begin_wait, end_wait
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, DELEGATED, HINTED, MISSED, ONCE, OUTCOME, PASSES_PINS,
     SOLE, STRICT, SUPERSEDED, TOMBSTONE, WRITE, Frame, Header, bundle_body, complaint_in, make_frame,
-    BEFORE_SYNC,
+    BEFORE_SYNC, WORKING,
 )
 from cluster.centre_relay.fanout cimport ask_replicas
 from cluster.errors import StoreError
@@ -310,6 +310,8 @@ cdef class Writes(Course):
             request.expose(PERHAPS_STORED)
             request.taken_by |= bit
             request.tally.ask(bit)
+            if self.roster.defaults.wait_for_sync and self.env.timers.slowest_ms:
+                request.tally.heard |= bit
             self.waits.hold_own_ack(request, 0, 0)
             self.commits.add(request)
         elif answer == OLDER:
@@ -382,6 +384,9 @@ cdef class Writes(Course):
             return self.fallbacks.receive(request, bit, status)
         if not tally.open & bit:
             return 0
+        if status == WORKING:
+            tally.heard |= bit
+            return self.judge(request)
         if request.urgent:
             self.spares.note_answer(request)
         if status == MISSED and not is_plain(request):

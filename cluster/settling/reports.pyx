@@ -91,7 +91,8 @@ cdef class Reports:
                 return False
             question.reports, question.name, question.listeners = self, name, []
             question.due_ms = self.env.monotonic_ms + timers.SETTLING.at(max(
-                self.roster.silence.distance_ms[writer], self.roster.distance_at(plan, level)))
+                self.roster.silence.distance_ms[writer], self.roster.distance_at(plan, level)),
+                self.env.timers.sync_ms(plan.replicas))
             self.questions[name] = question
             set_timer(self)
         reached("a read waits for the end of a write")

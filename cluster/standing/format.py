@@ -8,6 +8,8 @@
     QUESTION                                              (completeness.py)
     ANSWER     actor: the process, 0 for a node's first   owed:set refilling:set dropped counts sweeps
     FLUSH      (it only pushes out frames that wait)
+    FLUSH      flags: SYNC_TIME; annotation: that time    (sync_reports.py)
+               in ms. Release 0.6.0 ignores both
     PING       flags: whether the sender has clients      (slowness.py)
     PONG       annotation: its loop's CPU time in ms
     PING       request: DISK_PING and the time; level:    (disk.py)
@@ -30,6 +32,7 @@ from cluster.placement.keys import SLOTS
 from cluster.repair.format import BadRepair, decode_sweeps, encode_sweeps
 
 LENGTH, PAIR = Struct("<I"), Struct("<HQ")
+SYNC_TIME = 1
 
 
 class Kind(IntEnum):

@@ -25,11 +25,20 @@ from cluster.bus.wire import BadFrame
 from cluster.requests.coordinator import WriteCounter
 from cluster.standing.completeness import Completeness
 from cluster.standing.disk import DISK_PING, DiskJudge
-from cluster.standing.format import Kind, Report, decoded_report, numbers_in, send, set_of
+from cluster.standing.format import (
+    SYNC_TIME,
+    Kind,
+    Report,
+    decoded_report,
+    numbers_in,
+    send,
+    set_of,
+)
 from cluster.standing.handover import Handover
 from cluster.standing.inquiry import Inquiries
 from cluster.standing.review import Reviews
 from cluster.standing.slowness import Slowness
+from cluster.standing.sync_reports import SyncReports
 from cluster.standing.terms import CompleteTerms
 
 LOOK_MS = 100
@@ -43,7 +52,8 @@ class Standings(WriteCounter):  # type: ignore[misc]
     # Attributes in a dict are slow to reach in a subclass of a compiled class.
     __slots__ = ("coordinator", "env", "roster", "inquiries", "completeness", "reviews", "terms", "slowness",
                  "disk_judge", "handover", "others", "living", "own", "sequence", "reports", "versions",
-                 "awaited", "welcomes", "slow", "demoted", "is_running", "look_ms", "ask_ms")
+                 "awaited", "welcomes", "slow", "demoted", "is_running", "look_ms", "ask_ms",
+                 "sync_reports")
 
     def __init__(self, coordinator: Any, locks: Any) -> None:
         self.coordinator, self.env, self.roster = coordinator, coordinator.env, coordinator.roster
@@ -55,6 +65,7 @@ class Standings(WriteCounter):  # type: ignore[misc]
         self.disk_judge = DiskJudge(coordinator, self.inquiries)
         self.disk_judge.observers.append(self.follow_disk)
         self.handover = Handover(coordinator, self.disk_judge, locks)
+        self.sync_reports = SyncReports(coordinator, self.disk_judge)
         self.others: list[int] = []
         self.living: set[int] = set()
         self.own, self.sequence = Report(), 0
@@ -70,6 +81,7 @@ class Standings(WriteCounter):  # type: ignore[misc]
     def use_members(self, present: list[int]) -> None:
         """Follow a document that the roster and the repairer have already."""
         self.others = [member for member in present if member != self.roster.me]
+        self.sync_reports.others = self.others
         self.inquiries.use_plans()
         self.completeness.use_plans()
         self.slowness.use_members(self.others)
@@ -84,6 +96,7 @@ class Standings(WriteCounter):  # type: ignore[misc]
             self.reviews.start()
         self.look_at_members()
         self.disk_judge.look()
+        self.sync_reports.tick()
         self.handover.tick()
         self.slowness.tick(now_ms)
         self.reviews.tick(now_ms)
@@ -226,6 +239,8 @@ class Standings(WriteCounter):  # type: ignore[misc]
                 self.slowness.answer(member, header)
             case Kind.PONG:
                 self.slowness.hear(member, header)
+            case Kind.FLUSH if header["flags"] & SYNC_TIME:
+                self.sync_reports.hear(member, header["annotation"])
             case Kind.FLUSH:
                 pass
             case _:

@@ -433,7 +433,7 @@ class Node(Environment, membership.Events):
             return
         sync = self.engine.take_sync()
         if sync is not None:
-            self.syncing = sync
+            self.syncing, self.sync_began_us = sync, self.loop.now_us
             slow = self.random.random() < self.world.options.slow_syncs
             took_ms = self.machine.sync_ms or (
                 self.random.uniform(20, 200) if slow else self.random.uniform(0.2, 4))
@@ -441,6 +441,9 @@ class Node(Environment, membership.Events):
             self.after(took_ms, self.sync_runs, sync, self.world.loop.now_us)
         elif self.coordinator.commits.waits_for_sync:      # a flush has done it
             self.deliver(self.coordinator.commits.synced, self.engine.synced_position)
+
+    def running_sync_ms(self):
+        return 0 if self.syncing is None else (self.loop.now_us - self.sync_began_us) // 1000
 
     def sync_runs(self, sync, taken_us):
         sync.run()

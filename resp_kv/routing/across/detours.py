@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterable
 from struct import Struct
 from typing import Any
 
-from cluster.atomic.mark_waits import PLAIN_WAIT_MS
 from cluster.bus.wire import BadFrame
 from cluster.placement.keys import stored_key
 from cluster.timing import timers
@@ -50,7 +49,7 @@ class Detours:
 
     def start(self, then: Callable[[], object]) -> None:
         """Ask again if the attempt has waited so long since that the detours might end before its check."""
-        if self.env.monotonic_ms > self.sent_ms + PLAIN_WAIT_MS:
+        if self.env.monotonic_ms > self.sent_ms + self.env.timers.anywhere(timers.PIN):
             self.send()
         self.then = then
         self.go_on_if_answered()

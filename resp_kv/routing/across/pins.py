@@ -18,7 +18,6 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from cluster.atomic.mark_waits import PLAIN_WAIT_MS
 from cluster.timing import timers
 from resp_kv.routing.across.parts import Header, Part
 
@@ -62,7 +61,8 @@ class Pins:
         self.by_key.update(dict.fromkeys(keys, pin))
         if delays_plain_writes and not pin.has_delayed:
             pin.delays_plain_writes = pin.has_delayed = True
-            self.env.call_later(PLAIN_WAIT_MS, partial(setattr, pin, "delays_plain_writes", False))
+            self.env.call_later(self.env.timers.anywhere(timers.PIN),
+                                partial(setattr, pin, "delays_plain_writes", False))
 
     def is_pinned(self, key: bytes) -> bool:
         return type(self.by_key.get(key)) is Pin
@@ -71,7 +71,7 @@ class Pins:
         """It outlasts the rounds from an attempt's turn to its check."""
         detour = Detour(self.roster.actor)
         self.by_key.update({key: detour for key in keys if not self.is_pinned(key)})
-        length_ms = PLAIN_WAIT_MS + self.env.timers.anywhere(timers.HELD_KEY)
+        length_ms = self.env.timers.anywhere(timers.PIN) + self.env.timers.anywhere(timers.HELD_KEY)
         self.env.call_later(length_ms, partial(self.end_detour, detour, keys))
 
     def end_detour(self, detour: Detour, keys: list[bytes]) -> None:

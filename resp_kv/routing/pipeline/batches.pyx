@@ -611,7 +611,7 @@ cdef PendingReply reserve(Pipeline pipeline, int db, int resp, Levels levels, ke
         batch = None if traits & IS_PRIVATE else shared.get(scope)
         if (batch is None or batch.traits & IS_PRIVATE or batch.traits & IS_BLIND != is_blind
                 or not batch.has_room(db, resp, levels, 2, SHARED_BYTES_MAX)
-                or goes_another_way(batch, traits)):
+                or goes_another_way(batch, traits) or keeps_reads_apart(batch, traits)):
             batch = new_batch(batches.router, roster, db, resp, levels)
             batch.scope = scope
     pending = pipeline.join(batch, keys, traits & TOUCHES_OTHERS, traits & IS_SILENT)
@@ -629,6 +629,12 @@ cdef PendingReply reserve(Pipeline pipeline, int db, int resp, Levels levels, ke
 cdef inline bint goes_another_way(Batch batch, int traits) except -1:
     """Return whether one client's write would take another's read at ONE to a distant coordinator."""
     return batch.levels.read == 1 and (batch.traits ^ traits) & HAS_EFFECTS != 0 and batch.is_far()
+
+
+cdef inline bint keeps_reads_apart(Batch batch, int traits) except -1:
+    """Return whether a read could wait for slow syncs, because of another client's write or staged key."""
+    return not batch.traits & traits & HAS_EFFECTS and batch.roster.defaults.wait_for_sync and (
+        batch.roster.env.timers.are_writes_slow)
 
 
 cdef Batch new_batch(router, Roster roster, int db, int resp, Levels levels):

@@ -57,6 +57,9 @@ cdef class ShellEnvironment(Environment):
     def cpu_ms(self):
         return thread_time_ns() // 1_000_000
 
+    def running_sync_ms(self):
+        return self.driver.syncer.running_usec // 1000
+
     def hold(self, value):
         return HeldBytes(value)
 

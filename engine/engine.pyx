@@ -61,6 +61,10 @@ cdef uint64_t RETIRED_BYTES_MAX = 1 << 20
 cdef uint64_t REBUILT_PER_LOG_BYTE = 4
 # So full is a memtable or its log when the next segment is prepared.
 cdef double NEARLY_FULL = 0.875
+# During a flush, writers get so much of the remaining memory at full speed, and so much more as the flush
+# proceeds. They then follow its pace. With a fixed share they would get ever slower until its end.
+cdef double UNBRAKED_SHARE = 0.5, FLUSH_CREDIT = 0.4
+cdef double BRAKED_BYTES_MIN = 8 << 20     # a memtable grows by chunks, and the pressure needs a few of them
 
 
 cdef class Engine:
@@ -307,7 +311,7 @@ cdef class Engine:
     cpdef double write_pressure(self) noexcept:
         """0: write as fast as you like. From there to 1, where write_room() is 0: flushes or
         compactions are falling behind, slow down (see write_delay_usec_per_kib)."""
-        cdef double filled, tables = 0, memory = 0
+        cdef double filled, unbraked, tables = 0, memory = 0
         cdef double half = self.memtable_bytes / 2.0
         cdef int over = self.view.tables.level0_count - self.level0_tables_slowdown
         filled = min(1.0, self.view.active.bytes_used() / half)
@@ -320,7 +324,11 @@ cdef class Engine:
                          / (self.level0_tables_stop - self.level0_tables_slowdown))
         if self.view.sealed is not None:
             half = max(1.0, <double>self.memtable_bytes - self.view.sealed.bytes_used())
-            memory = 2 * self.view.active.bytes_used() / half - 1
+            filled = self.view.active.bytes_used() / half
+            if filled > UNBRAKED_SHARE:
+                unbraked = UNBRAKED_SHARE + FLUSH_CREDIT * self.schedule.flushed_share()
+                unbraked = max(UNBRAKED_SHARE, min(unbraked, 1 - BRAKED_BYTES_MIN / half))
+                memory = (filled - unbraked) / (1 - unbraked)
         return min(1.0, max(0.0, tables, memory))
 
     cpdef double write_delay_usec_per_kib(self) noexcept:

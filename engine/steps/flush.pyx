@@ -44,6 +44,13 @@ class FlushStep(Step):
         self.greatest_hlc = greatest_hlc
         self.make_filter = make_filter
         self.table_bytes = 0
+        self.writer = None
+
+    def written_share(self):
+        """Return which share of the memtable is in the table by now. For the loop, while the step runs."""
+        cdef TableWriter writer = self.writer
+        cdef Memtable memtable = self.memtable
+        return 0.0 if writer is None else writer._entries / max(1.0, <double>memtable.count)
 
     def work(self):
         table = self.write_table()
@@ -73,7 +80,7 @@ class FlushStep(Step):
 
     def write_table(self):
         """The open Table, or None when nothing is left to write. OSError leaves no file behind."""
-        writer = TableWriter(
+        writer = self.writer = TableWriter(
             self.disk, self.directory, self.number, self.options, lowest=False)
         try:
             added = add_all(writer, self.memtable, self.range_deletes, self.choose_filter())
@@ -98,7 +105,7 @@ class FlushStep(Step):
         super().cleanup()
         if self.error is None and self.memtable is not None:
             (<Memtable>self.memtable).retire()
-            self.memtable = None
+            self.memtable = self.writer = None
             self.forget_segments(self.log)
 
 

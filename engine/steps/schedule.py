@@ -100,6 +100,10 @@ class Schedule:
         self.sealed = log.number, log.start_position, sequence, greatest_hlc
         self.sealed_ms = self.asked_ms
 
+    def flushed_share(self):
+        """Return which share of the sealed memtable has been written."""
+        return 0.0 if self.flushing is None else self.flushing.written_share()
+
     def ingest(self, view, tables, sequence, position):
         """Return (the View with these tables, their Ingestion). Raises OutOfOrder."""
         version, choices = view.version, []

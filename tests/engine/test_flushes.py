@@ -83,3 +83,28 @@ def test_a_table_is_written_back_while_it_grows(open_engine):
         engine.put(b"%d" % number, random.randbytes(4000))
     engine.flush()
     assert engine.stats()["flush_bytes"] > 5 << 20 and max(dirty) < 3 << 20
+
+
+@pytest.mark.slow
+def test_writers_follow_the_pace_of_a_slow_flush(open_engine):
+    """The time is simulated: the flush writes 80 MB a second, and a writer obeys the delays meanwhile."""
+    def write_meanwhile(operation, path, count):
+        if path.endswith(".sst") and operation == "write":
+            left_usec = count / 80
+            while left_usec > 0:
+                assert engine.write_room() == 1
+                engine.put(random.randbytes(8), value)
+                delays.append(engine.write_delay_usec_per_kib())
+                left_usec -= 10 * (1 + delays[-1])
+
+    disk, delays, value = FaultyDisk(), [], bytes(10 << 10)
+    disk.instant = True
+    engine = open_engine(options=Options(memtable_bytes=256 << 20, compression_level=0), disk=disk)
+    while engine.view.sealed is None:
+        engine.put(random.randbytes(8), value)
+    step = engine.take_step()
+    disk.fault = write_meanwhile
+    step.run()
+    disk.fault = None
+    assert engine.finish(step) is None
+    assert 0 < sorted(delays)[len(delays) * 99 // 100] < 60         # microseconds for each KiB

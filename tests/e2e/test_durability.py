@@ -138,7 +138,7 @@ def test_damage_before_the_tail_stops_the_start(make_node):
     node.kill()
     log = newest_log(node)
     damaged = bytearray(log.read_bytes())
-    damaged[len(damaged) // 3] ^= 0x40
+    damaged[len(damaged.rstrip(b"\0")) // 3] ^= 0x40
     log.write_bytes(damaged)
     before = len(node.log)
     node.start(wait=False)

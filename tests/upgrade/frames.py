@@ -15,6 +15,7 @@ from resp_kv.member import returns
 from resp_kv.member.interest.bodies import decoded_changes, encoded_changes
 from resp_kv.messages import channels
 from resp_kv.resp.encoding import decoded_commands, encoded_commands
+from resp_kv.routing.across.parts import Step
 from resp_kv.sentinel import status
 
 NODE_IDS = [f"{number:040x}" for number in range(8)]
@@ -24,7 +25,13 @@ PATCHED = b"\x03"                  # what the body of entries with patches begin
 
 def shape_of(frame):
     """Return a name that is the same for the frames with one grammar."""
-    _, kind, header, _, body = split_frame(frame)
+    _, kind, header, key, body = split_frame(frame)
+    if kind == "X" and body[:1] == b"%":
+        return f"X % {Step(body[1]).name}"
+    if kind == "B" and header["flags"] == channels.CALL_KIND and key.startswith(b"?"):
+        return f"B call {decoded_commands(body)[0][0][0].decode()}"
+    if kind == "R" and body:
+        return "R comparison"
     if kind == "G" or (kind == "X" and body[:1] != b"*"):
         return f"{kind} {body[:1].decode()}".strip()
     if kind == "s" and body.startswith(status.READ_PORT_MARK):

@@ -1,8 +1,9 @@
 """`python -m tests.upgrade.record_frames`: record one frame of each shape that the release before sends.
 
 Four of its nodes talk through relays, while clients use them and one node after the other fails. Four more
-stand in two data centres. Timing decides which shapes appear, so a run only adds those that the recording
-lacks. A change that makes test_frames.py fail needs a cluster version, not a new recording.
+stand in two data centres, and four are a cache. Timing decides which shapes appear, so a run only adds those
+that the recording lacks. A change that makes test_frames.py fail needs a cluster version, not a new
+recording.
 """
 
 import contextlib
@@ -20,8 +21,10 @@ from pathlib import Path
 
 import redis
 
+from cluster.atomic.bulk_reader import KEYS_MIN
 from cluster.bus.wire import frame_of, split_frame
 from tests.e2e.cluster import accepted
+from tests.e2e.released import cache
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import free_port
 from tests.upgrade import frames
@@ -30,8 +33,10 @@ from tests.upgrade.releases import BEFORE, InstalledCluster
 
 RECORDING = Path(__file__).with_name(f"frames-{BEFORE}.jsonl")
 FRAME_BYTES_MAX = 1200
+LONG_SHAPES = {"R comparison"}             # which no frame of that size has
 RELAYED_BYTES = 1000                       # the least that goes through a centre relay
 RACES = 300
+BALLAST_KEYS = 900
 # These take an entry of 64 MB and a full disk. All that they have is in the header.
 UNPROVOKED = [frame_of("+", body=b"part", annotation=70 << 20), frame_of("f", flags=1)]
 
@@ -72,7 +77,8 @@ class Relay(threading.Thread):
             if found[1] in "HICJ":
                 said.append(frame)
                 self.greetings[:] = said if len(said) == 4 else self.greetings
-            elif len(self.seen.get(shape := frames.shape_of(frame), b"")) < len(frame) <= FRAME_BYTES_MAX:
+            elif len(self.seen.get(shape := frames.shape_of(frame), b"")) < len(frame) and (
+                    len(frame) <= FRAME_BYTES_MAX or shape in LONG_SHAPES):
                 self.seen[shape] = frame
         return text
 
@@ -125,6 +131,52 @@ def race_on_one_key(cluster):
                 pool.submit(repeat, client, *words)
 
 
+def race_on_many_keys(cluster):
+    """Transactions across slots pin the keys that others set, and reads meet writes that are not settled."""
+    def repeat(step, client):
+        for number in range(RACES // 5):
+            accepted(partial(step, client, keys[number % len(keys)]))
+
+    def write_all(client, key):
+        client.pipeline().mget(keys).incr(key).execute()
+
+    def set_and_get(client, key):
+        client.execute_command("KV.CONSISTENCY", "WRITE", random.choice(["QUORUM", "SERIAL"]))
+        client.set(key, 1, px=random.choice([2, 60_000]))
+        client.get(random.choice(keys))
+
+    keys = [f"raced:{number}" for number in range(4)]
+    with ThreadPoolExecutor(3 * len(cluster)) as pool:
+        for step in write_all, set_and_get, lambda client, _: client.pipeline().mget(keys).execute():
+            for client in cluster.clients(single_connection_client=True):
+                pool.submit(repeat, step, client)
+
+
+def flush_beside_a_frozen_node(cluster):
+    """The leaders of its partitions are visited."""
+    cluster.freeze(3)
+    accepted(cluster[0].client().flushdb)
+    cluster.thaw(3)
+    cluster.wait_for("ok")
+
+
+def compare_many_keys(cluster):
+    """Without read leases, the leader of a script with many keys compares its records with the others'."""
+    client, keys = cluster[0].client(db=1), list(range(KEYS_MIN))
+    client.mset(dict.fromkeys(keys, "value"))
+    client.eval("return redis.call('MGET', unpack(KEYS))", len(keys), *keys)
+
+
+def evict(cluster):
+    """The nodes become a cache when they are beyond its bound, so no writer has to wait."""
+    client = cluster[0].client(db=cache.BALLAST_DATABASE)
+    for number in range(BALLAST_KEYS):
+        client.set(number, cache.BALLAST, pxat=cache.DEADLINE_MS)
+    for client in cluster.clients():
+        client.execute_command("CONFIG", "SET", *[word.removeprefix("--") for word in cache.EVICTING])
+    eventually(lambda: cache.evicted_keys(cluster.nodes))
+
+
 def let_nodes_fail(cluster):
     with Loads(cluster.nodes, (0, 1)) as loads:
         for _ in range(3):
@@ -157,21 +209,43 @@ def write_across_centres(cluster):
     time.sleep(2)                          # for the reports
 
 
-def record():
-    seen, greetings = {frames.shape_of(frame): frame for frame in UNPROVOKED}, []
-    with overheard(seen, [], "--replication-factor", "a:2,b:2", dcs="aabb") as cluster:
-        write_across_centres(cluster)
-    with overheard(seen, greetings, "--sloppy-quorum", "yes", "--leader-affinity-rate", "0") as cluster:
+def notify_waiting_clients(cluster):
+    links = [node.link() for node in cluster.nodes]
+    for link in links:
+        link.send([b"XREAD BLOCK 0 STREAMS stream 0".split(), b"BLPOP one two 0".split()])
+    for command in ("XADD", "stream", "*", "field", "value"), ("RPUSH", "two", *range(len(links))):
+        time.sleep(1)                      # until they wait
+        cluster[0].client().execute_command(*command)
+        for link in links:
+            link.reply()
+
+
+def record_one_centre():
+    with overheard("--sloppy-quorum", "yes", "--leader-affinity-rate", "0") as cluster:
         cluster[0].client().execute_command("KV.TOPOLOGY", "UPGRADE")
         race_on_one_key(cluster)
+        race_on_many_keys(cluster)
+        flush_beside_a_frozen_node(cluster)
         use_everything(cluster)
         let_nodes_fail(cluster)
-    return [*greetings, *[seen[shape] for shape in sorted(seen)]]
+
+
+def record_two_centres():
+    with overheard("--replication-factor", "a:2,b:2", dcs="aabb") as cluster:
+        write_across_centres(cluster)
+        notify_waiting_clients(cluster)
+
+
+def record_cache():
+    with overheard("--lease-reads", "no") as cluster:
+        compare_many_keys(cluster)
+        evict(cluster)
 
 
 @contextlib.contextmanager
-def overheard(seen, greetings, *options, dcs=None):
-    """Run four nodes, each behind a Relay."""
+def overheard(*options, dcs=None):
+    """Run four nodes, each behind a Relay, and add their frames to the recording."""
+    seen, greetings = {frames.shape_of(frame): frame for frame in UNPROVOKED}, []
     with tempfile.TemporaryDirectory() as folder:
         cluster = InstalledCluster(Path(folder), "--cluster-partitions", "4", *options, nodes=4, dcs=dcs)
         relays = [Relay(node.port + 10_000, seen, greetings) for node in cluster.nodes]
@@ -180,8 +254,11 @@ def overheard(seen, greetings, *options, dcs=None):
             relay.start()
             node.options = (*node.options[:-1], seeds, "--cluster-announce-bus-port", str(relay.port),
                             "--sentinel-port", str(free_port()), "--sentinel-read-port", str(free_port()))
-        with cluster:
-            yield cluster
+        try:
+            with cluster:
+                yield cluster
+        finally:
+            add_to_recording([*greetings, *[seen[shape] for shape in sorted(seen)]])
 
 
 def add_to_recording(found):
@@ -195,4 +272,6 @@ def add_to_recording(found):
 
 
 if __name__ == "__main__":
-    add_to_recording(record())
+    record_one_centre()
+    record_two_centres()
+    record_cache()

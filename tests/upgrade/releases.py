@@ -65,6 +65,13 @@ def build_environment():
     return os.environ | {"CC": f'"{UNOPTIMIZED}" {os.environ.get("CC", "cc")}'}
 
 
+def run_tool(release, *words):
+    """Run a tool of a release, which has to succeed."""
+    done = subprocess.run([sys.executable, "-P", "-m", "resp_kv", *words], capture_output=True, text=True,
+                          env=os.environ | {"PYTHONPATH": str(checkout_of(release))})
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
 class InstalledCluster(Cluster):
     """Each node runs whatever is installed for it when it starts, at first the release before."""
 

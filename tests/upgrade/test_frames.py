@@ -13,7 +13,7 @@ from tests.upgrade import frames
 from tests.upgrade.releases import BEFORE
 
 HERE = Path(__file__).parent
-NEWER_KINDS = {"0.5.0": "yz"}              # which that release cannot have sent
+NEWER_KINDS = {"0.6.0": "e"}               # which that release cannot have sent
 RECORDING = list(map(json.loads, (HERE / f"frames-{BEFORE}.jsonl").read_text().splitlines()))
 
 
@@ -39,3 +39,10 @@ def test_each_kind_of_the_manual_is_recorded():
     manual = (HERE.parents[1] / "docs/internals/wire-format.md").read_text().partition("## Kinds")[2]
     kinds = set(re.findall(r"^\| `(.)` \|", manual, re.MULTILINE)) - set(NEWER_KINDS.get(BEFORE, ""))
     assert len(kinds) > 30 and kinds <= {recorded["shape"][0] for recorded in RECORDING}
+
+
+@pytest.mark.parametrize("shape", [
+    "B call EVICTION-MODES", "B call EVICTION-GRANT", "B call EVICTION-RUN", "D status 0 flags 1", "X ~",
+    "R comparison", "V status 0 flags 2", "X % PIN", "X % UNPIN", "X % REREAD"])
+def test_what_release_0_6_0_has_added_within_a_kind_is_recorded(shape):
+    assert shape in {recorded["shape"] for recorded in RECORDING}

@@ -1,4 +1,4 @@
-"""Today's nodes beside a running cluster below version 4, which 0.5.0 plays on the folders of 0.3.0."""
+"""Today's nodes beside a running cluster below OLDEST, which the release before plays on older folders."""
 
 import pytest
 import redis
@@ -8,7 +8,7 @@ from resp_kv.shell.cluster.handshake import TWO_WAYS
 from tests.e2e import forking
 from tests.e2e.cluster import accepted
 from tests.e2e.process_group import Group
-from tests.e2e.released.release import files_in
+from tests.e2e.released.release import RELEASES, files_in
 from tests.e2e.released.test_released_data import (
     OPTIONS,
     absent,
@@ -17,6 +17,7 @@ from tests.e2e.released.test_released_data import (
     use_ports,
     wait_for_unfinished,
 )
+from tests.e2e.released.users import SHARING, write_acl_files
 from tests.e2e.server import ROOT, eventually
 from tests.upgrade.releases import BEFORE, COMMITS, InstalledCluster, checkout_of
 
@@ -26,14 +27,15 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 @pytest.fixture
 def older(tmp_path):
     """Return the stopped cluster, and the replies that it must give."""
-    expected = unpack(COMMITS["0.3.0"], "three-nodes", tmp_path)
-    with InstalledCluster(tmp_path, *OPTIONS, start=False) as cluster:
+    expected = unpack(RELEASES[-2], "three-nodes", tmp_path)
+    with InstalledCluster(tmp_path, *OPTIONS, *SHARING, start=False) as cluster:
         use_ports(cluster)
         yield cluster, expected
 
 
 def empty_node(cluster):
     node = cluster.newcomer("empty")
+    write_acl_files([node])
     node.program.unlink()
     node.program.symlink_to(ROOT)
     return node
@@ -47,7 +49,7 @@ def assert_refuses(node, *options):
     assert files_in(node.data) == before
 
 
-def test_a_new_node_refuses_and_the_release_before_goes_on_to_version_4(older):
+def test_a_new_node_refuses_and_the_release_before_goes_on_to_its_version(older):
     cluster, expected = older
     cluster[0].start(wait=False)
     cluster.start(1)
@@ -120,8 +122,29 @@ def test_an_absent_member_is_kept_out_until_it_has_the_new_release(older):
     assert_whole(cluster[2], expected["end"])
 
 
+def test_members_that_wait_with_two_releases_do_not_count_each_other(tmp_path):
+    """Both releases have to raise these folders, each to its own oldest version."""
+    expected = unpack(COMMITS["0.3.0"], "three-nodes", tmp_path)
+    with InstalledCluster(tmp_path, *OPTIONS, start=False) as cluster:
+        use_ports(cluster)
+        before = files_in(cluster[0].data)
+        cluster.install(0, ROOT)
+        cluster[1].start(wait=False)
+        cluster[0].start(*absent(cluster, 2), wait=False)
+        eventually(lambda: f"{cluster[1].address} (the two nodes would raise" in cluster[0].log)
+        assert files_in(cluster[0].data) == before
+
+        cluster.kill(1)
+        for number in 1, 2:
+            cluster.install(number, ROOT)
+        cluster.mend()
+        wait_for_unfinished(cluster[0], expected)
+        assert_whole(cluster[1], expected["end"])
+
+
 def test_the_processes_of_a_server_are_raised_together(tmp_path):
-    with Group(tmp_path, "cluster-version 3", "cluster-partitions 8", release=checkout_of(BEFORE)) as group:
+    with Group(tmp_path, f"cluster-version {OLDEST - 1}", "cluster-partitions 8",
+               release=checkout_of(BEFORE)) as group:
         eventually(lambda: accepted(lambda: group.own(1).set("kept", 1)))
         group.install(ROOT)
         group.restart()

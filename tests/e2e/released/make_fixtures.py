@@ -1,8 +1,8 @@
 """Write the data fixtures of a release: the folders of one node, of three, and of three standalone nodes.
 
-    python -m tests.e2e.released.make_fixtures COMMIT CHECKOUT
+    python -m tests.e2e.released.make_fixtures COMMIT CHECKOUT [FIXTURE ...]
 
-CHECKOUT is a folder with that commit, of 0.5.0 or later, built by `make build`. Each fixture is an archive of
+CHECKOUT is a folder with that commit, of 0.6.0 or later, built by `make build`. Each fixture is an archive of
 
     node0/data, ...   data folders after kill -9: tables, and newer writes that are only in the log
     backups           two backups from before those writes. The second has the log since the first
@@ -15,6 +15,9 @@ misses the expiry of strings (markers.py), changes of the shared users (users.py
 two transactions across slots, which stay unfinished (across.py).
 The very last transactions are only in their leader's commit log, since its follower is frozen. What the
 release shows at the end is therefore asked of a copy of the folders, once it has finished those entries.
+
+Three small fixtures have only data folders and `expected.json`: `cache-one-node` and `cache-three-nodes`
+(cache.py), and `mishaps` (mishaps.py).
 
 The nodes run two years in the past, by libfaketime (the Debian package of that name). A cluster refuses
 timestamps from the future, and the fixtures must open on a machine whose clock is behind this one's.
@@ -30,7 +33,8 @@ from functools import partial
 from pathlib import Path
 
 from resp_kv.cli.backups.points import written
-from tests.e2e.released import contents
+from tests.e2e.cluster import FEW_PARTITIONS
+from tests.e2e.released import cache, contents, mishaps
 from tests.e2e.released.across import leave_across_slots
 from tests.e2e.released.markers import leave_markers, write_older_values
 from tests.e2e.released.patches import TEXT, change_long_values, write_long_values
@@ -46,6 +50,7 @@ from tests.e2e.released.release import (
 )
 from tests.e2e.released.users import SHARING, change_users, write_acl_files
 from tests.e2e.server import eventually
+from tests.e2e.shifted_clock import Clock
 from tests.e2e.two_servers import encoded
 
 DATABASES = (0, 1, 2, 15)
@@ -68,6 +73,7 @@ class Writer:
 
     def __init__(self, node):
         self.link, self.keys, self.database = node.link(), {}, 0
+        self.node = node
 
     def select(self, database):
         self.database = database
@@ -157,8 +163,10 @@ def write_renamed(write):
 
 def add_items(write, key, kind, numbers):
     if kind == "stream":
+        ask(write.link, "MULTI")           # which keeps the logs smaller
         for number in numbers:
             write("XADD", key, f"{number + 1}-1", "n", number)
+        ask(write.link, "EXEC")
         return
     command, words = ADDING[kind]
     write(command, key, *[number for number in numbers for _ in range(words)])
@@ -357,6 +365,56 @@ def three_nodes(program, folder, options=()):
         return backed_up | record_after_restart(cluster, write, leave_unfinished(cluster, write))
 
 
+def cache_on_one_node(program, folder):
+    (folder / "node0").mkdir()
+    with ReleaseNode(program, folder / "node0", *cache.EVICTING) as node:
+        write = Writer(node)
+        return after_eviction([node], write, fill_cache([node], write))
+
+
+def cache_on_three_nodes(program, folder):
+    with ReleaseCluster(program, folder, *cache.EVICTING, *FEW_PARTITIONS) as cluster:
+        write = Writer(cluster[0])
+        ask(write.link, "KV.CONSISTENCY", "WRITE", "ALL")
+        volatile = fill_cache(cluster.nodes, write)
+        cluster.kill(2)
+        cluster.wait_for_down(2)
+        ask(write.link, "KV.CONSISTENCY", "WRITE", "QUORUM")
+        return after_eviction(cluster.running(), write, volatile)
+
+
+def fill_cache(nodes, write):
+    """Return the keys that may be evicted."""
+    cache.write_entries(write, "kept", has_ttl=False)
+    volatile = cache.write_entries(write, "evicted", has_ttl=True)
+    for node in nodes:
+        ask(node.link(), "SAVE")
+    return volatile
+
+
+def after_eviction(nodes, write, volatile):
+    cache.evict(write, volatile)
+    cache.await_reclaiming(nodes)
+    cache.write_entries(write, "later", has_ttl=True)
+    return {"end": contents.record(write.link, write.keys, []), "evicted_keys": cache.evicted_keys(nodes)}
+
+
+def after_mishaps(checkout, _, folder):
+    """These nodes get their past from a clock that can be set while they run."""
+    with tempfile.TemporaryDirectory() as scratch:
+        clock = Clock(Path(scratch))
+        clock.shift(mishaps.PAST_MS)
+        program = Program(checkout, ("env", *(f"{name}={clock.environment[name]}"
+                                              for name in ("LD_PRELOAD", "CLOCK_SHIFT"))))
+        cluster = ReleaseCluster(program, folder, *SHARING, *FEW_PARTITIONS)
+        write_acl_files(cluster.nodes)
+        with cluster:
+            mishaps.empty_acl_file(cluster)
+            users = ask(cluster[1].link(), "ACL", "LIST")
+            mishaps.step_clocks(cluster, clock)
+    return {"users": users}
+
+
 def repair(cluster):
     for link in [node.link() for node in cluster.nodes]:
         ask(link, "KV.REPAIR", "ALL")
@@ -378,6 +436,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("commit")
     parser.add_argument("checkout", type=Path)
+    parser.add_argument("fixtures", nargs="*", help="their names; by default all")
     options = parser.parse_args()
     library = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
     if library is None:
@@ -385,11 +444,14 @@ def main():
     program = Program(options.checkout.resolve(), (
         "env", f"LD_PRELOAD={library}", "FAKETIME=-730d", "FAKETIME_DONT_FAKE_MONOTONIC=1"))
     (RECORDED / options.commit).mkdir(exist_ok=True)
-    for name, make in (("one-node", one_node), ("three-nodes", three_nodes),
-                       ("three-standalone", partial(three_nodes, options=STANDALONE))):
+    makers = {"one-node": one_node, "three-nodes": three_nodes,
+              "three-standalone": partial(three_nodes, options=STANDALONE),
+              "cache-one-node": cache_on_one_node, "cache-three-nodes": cache_on_three_nodes,
+              "mishaps": partial(after_mishaps, options.checkout.resolve())}
+    for name in options.fixtures or makers:
         with tempfile.TemporaryDirectory() as scratch:
             folder, archive = Path(scratch), RECORDED / options.commit / f"{name}.tar.xz"
-            (folder / "expected.json").write_text(json.dumps(make(program, folder)))
+            (folder / "expected.json").write_text(json.dumps(makers[name](program, folder)))
             pack(folder, archive)
         print(f"{archive}: {archive.stat().st_size} bytes")
 

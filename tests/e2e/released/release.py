@@ -20,7 +20,7 @@ from tests.e2e.two_servers import TIMEOUT_S, Link
 RECORDED = Path(__file__).parent
 # The released commits, oldest first, with the version that each reports. Each has a folder in RECORDED.
 VERSIONS = {"aec4b5b": "0.1.0", "4d75ed3": "0.1.0", "db749e9d": "0.1.0", "ae7cf418": "0.2.0",
-            "b671f77f": "0.3.0", "c2faaff0": "0.4.0", "9b1d401b": "0.5.0"}
+            "b671f77f": "0.3.0", "c2faaff0": "0.4.0", "9b1d401b": "0.5.0", "d6d78603": "0.6.0"}
 RELEASES = tuple(VERSIONS)
 STANDALONE = ("--cluster-standalone", "yes")
 

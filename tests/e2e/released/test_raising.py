@@ -1,4 +1,4 @@
-"""The folders of a cluster below version 4 are raised only once all members show today's release.
+"""The folders of a cluster below the oldest version are raised only once all members show today's release.
 
 tests/upgrade/test_older_cluster.py has the cases in which an older release still runs."""
 

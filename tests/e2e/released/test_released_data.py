@@ -36,6 +36,7 @@ WITH_BACKUPS = RELEASES[1:]
 WITH_ARCHIVED_LOGS = RELEASES[3:]
 WITH_PATCHES = RELEASES[5:]
 WITH_CLUSTER_STATE = RELEASES[6:]          # test_released_cluster_state.py
+WITH_CACHES = RELEASES[7:]                 # test_released_caches.py and test_released_mishaps.py
 CLUSTERS = [*((release, "three-nodes") for release in RELEASES),
             *((release, "three-standalone") for release in RELEASES[2:])]
 PATCHED = [(release, name) for release in WITH_PATCHES
@@ -232,7 +233,7 @@ def test_the_unfinished_transactions_of_a_fixture_are_only_in_one_commit_log(rel
 
 @pytest.mark.parametrize(("release", "name"), sample(
     [each for each in CLUSTERS if each[0] in RELEASES[3:]], "ae7cf418-three-standalone"))
-def test_a_cluster_has_version_4_until_an_operator_raises_that(release, name, tmp_path):
+def test_a_cluster_has_the_oldest_version_until_an_operator_raises_that(release, name, tmp_path):
     expected = unpack(release, name, tmp_path)
     with stopped_cluster(tmp_path, name) as cluster:
         cluster[0].start(wait=False)       # a majority without their holder may drop the unfinished entries
@@ -293,7 +294,7 @@ def moments_of(release):
 @pytest.mark.parametrize(("release", "moment"), sample(
     [(release, moment) for release in RELEASES for moment in moments_of(release)],
     "4d75ed3-backup", "db749e9d-backup", "ae7cf418-backup", "b671f77f-point", "c2faaff0-flush",
-    "9b1d401b-point"))
+    "9b1d401b-point", "d6d78603-point"))
 def test_the_backup_of_a_single_node_is_restored(release, moment, tmp_path):
     expected = unpack(release, "one-node", tmp_path)
     replies = restore(tmp_path, expected, moment, tmp_path / "restored/data")

@@ -356,9 +356,9 @@ cdef class ReplicaLog:
         return b"".join([self.records_of(at) for at in range(self.count)])
 
     def writes(self):
-        """Return the set of (stored key, latest timestamp) of the versions in the entries. A head stands for
-        its items, and a flush is left out."""
-        return {(version.key, version.newest_hlc) for version in tail_versions(self.tail())
+        """Return the Versions in the entries, by their stored key and latest timestamp. A head stands for its
+        items, and a flush is left out."""
+        return {(version.key, version.newest_hlc): version for version in tail_versions(self.tail())
                 if not (is_item_database(version.key[DATABASE_AT])
                         or is_flush_key(version.key, len(version.key)))}
 

@@ -13,6 +13,7 @@ majority has synced its data.
 from typing import Any
 
 from cluster.errors import StoreError
+from cluster.versions.state import DamagedState, from_record, merge
 
 Write = tuple[bytes, int]      # a stored key, and the latest timestamp in its version
 
@@ -28,7 +29,7 @@ class UnappliedEntries:
     def find(self) -> None:
         """Call it at the start, before any frame is taken."""
         for group, leader in self.logs.leaders.items():
-            if writes := set(filter(self.is_missing, leader.log.writes())):
+            if writes := {write for write, version in leader.log.writes().items() if self.lacks(version)}:
                 self.writes[group] = writes
         self.publish()
 
@@ -46,17 +47,21 @@ class UnappliedEntries:
         state = log.accepted, log.last, log.count, self.replica.writes
         if self.seen.get(group) != state:
             self.seen[group] = state
-            self.writes[group] = set(filter(self.is_missing, self.writes[group] & log.writes()))
+            versions = log.writes()
+            self.writes[group] = {write for write in self.writes[group]
+                                  if write in versions and self.lacks(versions[write])}
             if not self.writes[group]:
                 del self.writes[group]
 
-    def is_missing(self, write: Write) -> bool:
-        key, hlc = write
+    def lacks(self, version: Any) -> bool:
+        """Return whether applying a Version would change the data. A later stamp there proves nothing, since
+        the writes of different logs merge."""
         try:
-            stored = self.replica.store.fetch_version(key)
-        except StoreError:
+            stored = self.replica.store.fetch_version(version.key)
+            state = None if stored is None else from_record(*stored.fields)
+            return bool(state is None or merge(state, from_record(*version.fields)) != state)
+        except (StoreError, DamagedState):
             return True
-        return stored is None or stored.newest_hlc < hlc
 
     def publish(self) -> None:
         self.replica.unapplied = {key for writes in self.writes.values() for key, _ in writes} or None

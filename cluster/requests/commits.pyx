@@ -11,9 +11,9 @@ commit log (commits/leader.pyx), so that is left to the next sync, or to one aft
 from collections import deque
 
 from cluster.bus.headers cimport AppendedHeader, clear_header
-from cluster.bus.promises cimport KIND_AT
+from cluster.bus.promises cimport HEADER_AT, KIND_AT
 from cluster.bus.waits cimport FOR_FSYNC, THIS_NODE, charge
-from cluster.bus.wire cimport APPENDED, COMPARED, SYNCED, Header, make_frame
+from cluster.bus.wire cimport ACKNOWLEDGE, APPENDED, APPLIED, COMPARED, SYNCED, Header, make_frame
 from cluster.quorum.tally cimport Tally
 
 SYNC_PERIOD_MS = 100
@@ -96,11 +96,15 @@ cdef class Commits:
         self.after_sync(ignore)
 
     def release_promises(self):
-        """The log takes no writes, so no sync will come. This turn's answers tell of that, or else their
-        connections are about to be closed."""
+        """The log takes no writes, so no sync will come. This turn's answers tell of that, except for
+        a write that has come again, and was found in memory."""
         answers, self.env.promises = self.env.promises, []
         self.confirmations.clear()
-        self.send(answers)
+        for link, frame in answers:
+            if is_applied(frame):
+                self.env.hang_up(link, "the log takes no writes")
+            else:
+                self.env.put_answer(link, frame)
 
     def commit_failed(self, str reason):
         """The log of this turn could not be written."""
@@ -220,6 +224,10 @@ cdef class Commits:
 
 cdef inline uint32_t own_bit(StampedRequest request) noexcept:
     return 0 if request.plan.mine < 0 else 1 << request.plan.mine
+
+
+cdef inline bint is_applied(const char* frame) noexcept:
+    return frame[KIND_AT] == ACKNOWLEDGE and (<const Header*>(frame + HEADER_AT)).status == APPLIED
 
 
 def ignore(failure):

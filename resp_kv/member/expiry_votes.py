@@ -103,7 +103,8 @@ class ExpiryVotes(PeerProtocol):
         replica = self.coordinator.replica
         votes = []
         for expiry in expired:
-            if replica.refilling_count and replica.is_refilling(self.roster.plan_for(expiry[0]).partition):
+            if expiry[0] in (replica.unapplied or ()) or (replica.refilling_count and replica.is_refilling(
+                    self.roster.plan_for(expiry[0]).partition)):
                 self.doubts.append(expiry)
             else:
                 votes.append(expiry)

@@ -194,12 +194,17 @@ class Sociable(Offhand):
 class Hasty(Honest):
     def ends_turn(self, node):
         node.store.promises.clear()        # its votes would give it away at once
-        node.coordinator.commits.release_promises()
+        count_as_synced(node)
 
 
 class EagerVoter(Honest):
     def ends_turn(self, node):
-        node.coordinator.commits.release_promises()
+        count_as_synced(node)
+
+
+def count_as_synced(node):
+    position = node.engine.written_position
+    node.coordinator.commits.committed(position, position)
 
 
 class Lazy(Honest):

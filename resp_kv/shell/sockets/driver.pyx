@@ -414,18 +414,24 @@ cdef class Driver(Links):
         return 0
 
     cdef int send_replies(self) except -1:
-        """A poisoned log is never synced, and takes no writes. So reads go on."""
-        cdef Connection connection
+        """A poisoned log is never synced, and takes no writes. So reads go on, and only a write of the batch
+        in which a sync has failed is withdrawn."""
         cdef uint64_t position = self.engine.written_position
-        cdef bint is_unsynced = (self.store.tracks_unsynced and position > self.engine.synced_position
-                                 and self.engine.refused is None)
+        cdef bint is_unsynced = self.store.tracks_unsynced and position > self.engine.synced_position
+        cdef Connection connection
+        if is_unsynced and self.engine.refused is not None:
+            is_unsynced = False
+            for connection in self.touched:
+                if connection.wrote:
+                    self.withdraw_replies(connection, str(self.engine.refused))
         cdef bint must_wait
         cdef list touched = self.touched
         self.touched = []
         self.unsent.end_batch(position if is_unsynced else 0)
         for connection in touched:
             must_wait = is_unsynced and (connection.wrote or connection.may_show_unsynced)
-            connection.listed = connection.may_show_unsynced = False
+            connection.listed = False
+            connection.may_show_unsynced &= connection.replies.count != 0      # some stand behind a cold read
             if connection.closed:
                 continue
             if must_wait or (<Stream>connection.stream).held:
@@ -502,15 +508,19 @@ cdef class Driver(Links):
             if link.wrote and not link.outgoing:
                 self.close_link(link, "the log could not be written")
         for connection in self.touched:
-            if connection.wrote and not self.traffic.replicated and connection.mark == MOVED_MARK:
-                self.close(connection)
-            elif connection.wrote and not self.traffic.replicated:
-                connection.out.truncate(connection.mark)
-                connection.out.error(
-                    f"MISCONF the log could not be written ({reason}); writes of this connection "
-                    "since its last reply may or may not be kept. Free disk space or check the disk")
-                connection.closing = True
+            if connection.wrote and not self.traffic.replicated:
+                self.withdraw_replies(connection, f"the log could not be written ({reason})")
         return 0
+
+    def withdraw_replies(self, Connection connection, str cause):
+        """End a connection with an error in place of its replies of this batch."""
+        connection.wrote = False
+        if connection.mark == MOVED_MARK:
+            return self.close(connection)
+        connection.out.truncate(connection.mark)
+        connection.out.error(f"MISCONF {cause}; writes of this connection "
+                             "since its last reply may or may not be kept. Free disk space or check the disk")
+        connection.closing = True
 
     cdef int resume_woken(self) except -1:
         """Connections whose replies have come from replicas: write them, run what waited."""

@@ -51,9 +51,9 @@ class Background:
 class Served(Rig):
     def __init__(self, directory, **directives):
         super().__init__(directory, **directives)
-        self.loop = Loop()
+        self.loop, self.background = Loop(), Background()
         self.driver = Driver(self.node, self.store, self.clock, self.node.traffic, self.index,
-                             self.loop, Background())
+                             self.loop, self.background)
         self.driver.linger_ms = self.driver.budget_ns = 0     # a turn is one batch
         self.driver.share_ns = 10**12                         # however long the machine takes for it
         self.sockets = []

@@ -156,3 +156,33 @@ def test_a_busy_script_lets_no_reply_leave_before_its_sync(served):
     writer.send(b"MULTI\r\n")
     serve_while_busy(served.driver, served.node)
     assert read(writer) == b""
+
+
+def test_a_write_is_withdrawn_if_a_sync_fails_within_its_batch(served):
+    writer, other = served.connect(), served.connect()
+
+    def fail_sync():
+        served.engine.commit()
+        served.engine.note_failed_sync(OSError(errno.EIO, "Input/output error"))
+
+    served.store.before_commit(fail_sync)
+    assert served.send(writer, "SET", "a", "1").startswith(b"-MISCONF an fsync of the log failed")
+    assert served.send(other, "GET", "b") == b"$-1\r\n"
+
+
+def test_a_reply_behind_a_cold_read_waits_for_the_write_that_it_shows(served):
+    writer, reader, reads = served.connect(), served.connect(), []
+    served.run("SET", "cold", "1")
+    served.engine.flush()
+    served.disk.never_cached = True
+    served.background.read = lambda *work: reads.append(work)
+    served.send(writer, "SET", "a", "new")
+    served.await_sync()
+    reader.send(encode("GET", "cold") + encode("GET", "a"))
+    served.turn()
+    [(work, waiters)] = reads
+    work.run()
+    served.driver.disk_done(work, waiters)
+    assert b"new" not in read(reader)
+    served.end_sync()
+    assert read(reader).endswith(b"new\r\n")

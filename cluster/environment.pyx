@@ -10,8 +10,6 @@ network that loses and delays). Protocols never learn which.
 
 from collections import deque
 
-from cluster.bus.promises cimport is_promise
-
 from cluster.errors import BrokenInvariant, StoreError
 from cluster.timing.round_trips import RoundTrips
 from cluster.timing.timers import Timers
@@ -19,13 +17,20 @@ from cluster.timing.timers import Timers
 WAITERS_MAX = 65_536
 
 
+cdef class AnswerGate:
+    """Holds no answer back. A node has one that does (requests/commits.pyx)."""
+
+    cdef bint holds(self, object link, bytes frame) except -1:
+        """Return whether it has taken an answer, and will give it to `put_answer` later."""
+        return False
+
+
 cdef class Environment:
     """`clock.now_ms` is the wall clock, `monotonic_ms` never jumps; both hold for one turn."""
 
     def __cinit__(self):
         self.waiters = deque()
-        self.defaults = Defaults()
-        self.promises = []
+        self.gate = AnswerGate()
         self.timers = Timers()
         self.round_trips = RoundTrips(self, self.timers.use_round_trips)
 
@@ -39,10 +44,7 @@ cdef class Environment:
 
     cdef int answer(self, object link, bytes frame) except -1:
         """Nothing happens if the connection is gone. An answer that waits for a sync is passed by others."""
-        if self.defaults.wait_for_sync and is_promise(frame):
-            self.promises.append((link, frame))
-            return 0
-        return self.put_answer(link, frame)
+        return 0 if self.gate.holds(link, frame) else self.put_answer(link, frame)
 
     cdef int put_answer(self, object link, bytes frame) except -1:
         if self.broken_invariant is None:

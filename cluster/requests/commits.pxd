@@ -1,6 +1,6 @@
 cimport cython
 from cluster.bus.defaults cimport Defaults
-from cluster.environment cimport Environment
+from cluster.environment cimport AnswerGate, Environment
 from cluster.requests.write cimport StampedRequest
 from libc.stdint cimport uint32_t, uint64_t
 
@@ -16,10 +16,10 @@ cdef class Turn:
     cdef list answers                      # (link, frame)
 
 
-cdef class Commits:
+cdef class Commits(AnswerGate):
     cdef Defaults defaults
     cdef Environment env
-    cdef list uncommitted, callbacks, confirmations
+    cdef list uncommitted, callbacks, promises, confirmations      # of this turn
     cdef object unsynced                   # the Turns, oldest first
     cdef uint64_t synced_position
     cdef readonly uint64_t wanted_position     # up to which somebody waits for a sync

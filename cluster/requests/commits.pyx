@@ -11,7 +11,7 @@ commit log (commits/leader.pyx), so that is left to the next sync, or to one aft
 from collections import deque
 
 from cluster.bus.headers cimport AppendedHeader, clear_header
-from cluster.bus.promises cimport HEADER_AT, KIND_AT
+from cluster.bus.promises cimport HEADER_AT, KIND_AT, is_promise
 from cluster.bus.waits cimport FOR_FSYNC, THIS_NODE, charge
 from cluster.bus.wire cimport ACKNOWLEDGE, APPENDED, APPLIED, COMPARED, SYNCED, Header, make_frame
 from cluster.quorum.tally cimport Tally
@@ -23,14 +23,16 @@ cdef class Turn:
     """All that waits for the sync of one turn's writes."""
 
 
-cdef class Commits:
+cdef class Commits(AnswerGate):
     """`repairer.refused(partition)` hears of what this node's replica did not take, and others may have."""
 
     def __init__(self, Environment env, Defaults defaults):
         self.env = env
         self.defaults, self.uncommitted, self.unsynced = defaults, [], deque()
         self.callbacks = []
+        self.promises = []
         self.confirmations = []
+        env.gate = self
 
     cdef int add(self, StampedRequest request) except -1:
         """The store has it, and the log will at the end of the turn."""
@@ -42,6 +44,12 @@ cdef class Commits:
         if request.plan.partition >= 0:
             self.repairer.refused(request.plan.partition)
         return 0
+
+    cdef bint holds(self, object link, bytes frame) except -1:
+        if not (self.defaults.wait_for_sync and is_promise(frame)):
+            return False
+        self.promises.append((link, frame))
+        return True
 
     cpdef after_sync(self, callback):
         """Call `callback(None)` when all that is stored by now counts, or `callback(reason)` if it never
@@ -61,8 +69,7 @@ cdef class Commits:
 
     cpdef bint has_uncommitted(self) except -1:
         """Return whether somebody waits for the next call of `committed`."""
-        return len(self.uncommitted) or len(self.callbacks) or len(self.env.promises) or (
-            len(self.confirmations))
+        return len(self.uncommitted) or len(self.callbacks) or len(self.promises) or len(self.confirmations)
 
     cpdef committed(self, uint64_t position, uint64_t synced_position):
         """The log is written, up to `position`. What it had already is not written again, nor synced."""
@@ -98,7 +105,7 @@ cdef class Commits:
     def release_promises(self):
         """The log takes no writes, so no sync will come. This turn's answers tell of that, except for
         a write that has come again, and was found in memory."""
-        answers, self.env.promises = self.env.promises, []
+        answers, self.promises = self.promises, []
         self.confirmations.clear()
         for link, frame in answers:
             if is_applied(frame):
@@ -146,10 +153,10 @@ cdef class Commits:
             else:
                 turn.requests.append((request, request.hlc))
         turn.callbacks, self.callbacks = self.callbacks, []
-        turn.waiter_count = len(turn.requests) + len(turn.callbacks) + len(self.env.promises)
-        turn.answers = self.confirmations + self.env.promises
+        turn.waiter_count = len(turn.requests) + len(turn.callbacks) + len(self.promises)
+        turn.answers = self.confirmations + self.promises
         self.confirmations.clear()
-        self.env.promises.clear()
+        self.promises.clear()
         return turn
 
     cdef int queue(self, Turn turn) except -1:

@@ -69,7 +69,7 @@ cdef class Coordinator:
 
     def __init__(self, Environment env, Replica replica):
         self.env, self.replica, self.clock = env, replica, env.clock
-        self.pace, self.behind, self.defaults = Pace(env.busy_share), Behind(env), env.defaults
+        self.pace, self.behind, self.defaults = Pace(env.busy_share), Behind(env), Defaults()
         self.roster, self.commits = Roster(env, self.defaults), Commits(env, self.defaults)
         self.roster.centre_relay = CentreRelay(env, self.roster, self.receive_bytes)
         self.requests = Requests(env, self.roster, self.defaults, self.behind)

@@ -28,8 +28,11 @@ class Loop:
     def __init__(self):
         self.soon, self.timers = [], []
 
-    def call_later(self, delay_s, callback):
+    def call_later(self, delay_s, callback, *arguments):
         self.timers.append((delay_s, callback))
+
+    def add_reader(self, fd, callback, *arguments):
+        pass
 
     def call_soon(self, callback, *arguments):
         self.soon.append((callback, arguments))

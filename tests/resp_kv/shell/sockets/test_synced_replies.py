@@ -176,13 +176,15 @@ def test_a_reply_behind_a_cold_read_waits_for_the_write_that_it_shows(served):
     served.engine.flush()
     served.disk.never_cached = True
     served.background.read = lambda *work: reads.append(work)
+    served.engine.sync()
     served.send(writer, "SET", "a", "new")
     served.await_sync()
     reader.send(encode("GET", "cold") + encode("GET", "a"))
     served.turn()
-    [(work, waiters)] = reads
-    work.run()
-    served.driver.disk_done(work, waiters)
-    assert b"new" not in read(reader)
+    assert reads
+    for work, waiters in reads:            # a block may need another one
+        work.run()
+        served.driver.disk_done(work, waiters)
+    assert not served.connection_of(reader).waiting and b"new" not in read(reader)
     served.end_sync()
     assert read(reader).endswith(b"new\r\n")

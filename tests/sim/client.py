@@ -5,6 +5,7 @@ reads a key with versions keeps the context, and may write with it much later, o
 (mode bag) clients add fields that nobody has added before, and take out some that they have met.
 """
 
+from cluster.timing.timers import QUICK_SYNC_MS
 from cluster.versions.state import live
 from tests.sim.checkers import COUNT, Violation
 from tests.sim.history import NO, OK, UNKNOWN, Operation, Past
@@ -12,6 +13,7 @@ from tests.sim.linear import SEES
 from tests.sim.requests import Call, commands_of, is_plain_get
 
 PATIENCE_TIMEOUTS = 3          # behind others of the same key, each of which may take the longest time-out
+SYNCS_OF_A_TIMEOUT = 9
 HURRY_MS = 20
 TIMEOUTS_MS, DISTANT_TIMEOUTS_MS = (100, 300, 1000), (300, 2000, 2000)
 LIVES_MS = (-1, 200, 1000, 1000, 4000, 4000, 60_000)      # what an EXPIRE gives; in the past it deletes
@@ -205,6 +207,15 @@ class Client:
         self.contexts.setdefault(key.name, []).append((context, past))
 
     def give_up(self, operation):
+        """Each time-out that the patience consists of grows with slow syncs, as docs/limits.md says."""
+        sync_ms = self.world.longest_sync_ms
+        if operation.result == "open" and self.world.options.always and sync_ms > QUICK_SYNC_MS:
+            self.world.loop.call_later((1 + PATIENCE_TIMEOUTS) * SYNCS_OF_A_TIMEOUT * sync_ms,
+                                       self.leave_unanswered, operation)
+        else:
+            self.leave_unanswered(operation)
+
+    def leave_unanswered(self, operation):
         if operation.result == "open":
             self.end(operation, UNKNOWN, "no answer")
 

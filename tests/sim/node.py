@@ -438,6 +438,7 @@ class Node(Environment, membership.Events):
             took_ms = self.machine.sync_ms or (
                 self.random.uniform(20, 200) if slow else self.random.uniform(0.2, 4))
             self.sync_usec = int(1000 * took_ms)
+            self.world.longest_sync_ms = max(self.world.longest_sync_ms, took_ms)
             self.after(took_ms, self.sync_runs, sync, self.world.loop.now_us)
         elif self.coordinator.commits.waits_for_sync:      # a flush has done it
             self.deliver(self.coordinator.commits.synced, self.engine.synced_position)

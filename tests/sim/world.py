@@ -80,6 +80,7 @@ class World:
                          for i in range(options.nodes)]
         self.network = self.network_class(self)
         self.operations = []
+        self.longest_sync_ms = 0
         self.uncommitted = []              # (Key, Restamp) of runs in the log that no replica has stored yet
         self.once_counts = Counter()
         self.running = None                # the node whose turn it is

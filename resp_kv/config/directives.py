@@ -249,7 +249,7 @@ durability("dir", Folder(), "./data",
 durability("appendonly", Only(YesNo(), True,
            "resp-kv always keeps its log; `appendfsync no` is the least durable choice",
            harmless=True), "yes", "Always yes: every write goes to the log.", mutable=True, needs=ALWAYS)
-durability("appendfsync", Enum("always", "everysec", "no"), "always",
+durability("appendfsync", Enum("everysec", "always", "no"), "always",
            "When the log is fsynced: `always` before each OK, `everysec` about once a second, "
            "`no` when the kernel likes.", mutable=True, needs=ALWAYS)
 durability("dbfilename", Label(), "dump.rdb",

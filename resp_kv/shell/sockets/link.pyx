@@ -327,8 +327,7 @@ cdef inline bint is_greeting(char kind) noexcept:
 cdef inline bint is_about_clients(char kind) noexcept:
     """Messages between them (relay.py), those that wait for keys (resp_kv/routing/blocking/waiters.py), that
     theirs have to go elsewhere, and where Sentinels send them."""
-    return (kind == b'Z' or kind == b'B' or kind == b'L' or kind == b'Q' or kind == b'S' or kind == b'P'
-            or kind == b's')
+    return kind == b'Z' or kind == b'B' or kind == b'L' or kind == b'Q' or kind == b'S' or kind == b's'
 
 
 cdef int receive_without_log(Link link, const Frame* frame, Coordinator coordinator) except -1:

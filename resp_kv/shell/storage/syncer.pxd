@@ -39,6 +39,7 @@ cdef class Syncer:
     cdef uint64_t longest_usec             # since `take_longest_ms`
     cdef bint is_wanted_again              # a request had to wait for the thread
     cdef object thread
+    cdef public uint64_t gather_percent, gather_ns_max     # of the last sync's time, the next one waits
     cdef readonly uint64_t sequence        # of the last write that a collected sync has covered
     cpdef int request(self, uint64_t waiters=*) except -1
     cdef int run_here(self) except -1

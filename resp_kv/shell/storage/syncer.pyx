@@ -38,8 +38,6 @@ cdef extern from "sys/eventfd.h" nogil:
 cdef enum:
     QUICK_USEC = 2000
     WEIGHT = 8                 # the last sync makes an eighth of the usual time
-    GATHER_SHARE = 4           # the next one waits for a quarter of its time at most
-    GATHER_NS_MAX = 10_000_000
 
 
 class SyncFailed(Exception):
@@ -61,6 +59,7 @@ cdef class Syncer:
 
     def __init__(self, Engine engine):
         self.engine = engine
+        self.gather_percent, self.gather_ns_max = 25, 10_000_000
 
     def __dealloc__(self):
         if self.fd >= 0:
@@ -274,7 +273,7 @@ cdef class Syncer:
         self.longest_usec = max(self.longest_usec, usec)
         shared.began_ns, shared.has_news = 0, True
         shared.expected = 0 if min(usec, shared.usual_usec) < QUICK_USEC else waiters + shared.waiters
-        now_ns += min(1000 * usec // GATHER_SHARE, <uint64_t>GATHER_NS_MAX)
+        now_ns += min(10 * usec * self.gather_percent, self.gather_ns_max)
         shared.gather_until.tv_sec = now_ns // 1_000_000_000
         shared.gather_until.tv_nsec = now_ns % 1_000_000_000
 

@@ -41,11 +41,13 @@ class Loop:
 class Background:
     """What goes to threads in a server is done by the rig, or not at all."""
 
+    has_failed_fsync = False
+
     def step_soon(self):
         pass
 
     def note_failed_fsync(self):
-        pass
+        self.has_failed_fsync = True
 
     def on_synced(self, sequence):
         pass

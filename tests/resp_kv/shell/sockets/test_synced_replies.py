@@ -3,6 +3,7 @@
 import errno
 import select
 import threading
+import time
 
 import pytest
 
@@ -12,6 +13,7 @@ from tests.resp_kv.rig import encode
 from tests.resp_kv.shell.sockets.test_driver import Served, read
 
 PATIENCE_S = 60
+SLOW_SYNC_S = 0.02
 
 
 class Gated(Served):
@@ -188,3 +190,61 @@ def test_a_reply_behind_a_cold_read_waits_for_the_write_that_it_shows(served):
     assert not served.connection_of(reader).waiting and b"new" not in read(reader)
     served.end_sync()
     assert read(reader).endswith(b"new\r\n")
+
+
+def test_a_sync_that_has_failed_elsewhere_is_reported(served):
+    """A transfer of tables syncs the log by itself."""
+    served.engine.note_failed_sync(OSError(errno.EIO, "Input/output error"))
+    served.driver.sync_soon()
+    assert served.background.has_failed_fsync
+
+
+def write_through_slow_sync(served, clients):
+    served.driver.budget_ns = PATIENCE_S * 10**9       # one batch takes all clients
+    for client in clients:
+        client.send(encode("INCR", "a"))
+    served.turn()
+    served.await_sync()
+    time.sleep(SLOW_SYNC_S)
+    served.end_sync()
+    assert all(read(client) for client in clients)
+
+
+def test_the_loop_leaves_a_slow_disk_to_the_thread_even_for_a_lone_client(served):
+    client = served.connect()
+    write_through_slow_sync(served, [client])
+    served.driver.alone_ns_min = 0
+    write_through_slow_sync(served, [client])
+    assert served.sync_count == 2
+
+
+def test_the_loop_syncs_a_quick_disk_for_a_lone_client_but_not_beside_another(served):
+    alone, other = served.connect(), served.connect()
+    served.allowed.release(1000)
+    while not 0 < served.driver.syncer.usual_usec < 500:
+        served.send(alone, "INCR", "a")
+        served.end_sync()
+    served.driver.alone_ns_min, count = 0, served.sync_count
+    assert served.send(alone, "SET", "b", "1").endswith(b"+OK\r\n") and served.sync_count == count
+    served.send(other, "SET", "b", "2")
+    served.turns_until(lambda: time.sleep(0.001) or served.sync_count > count)
+
+
+def test_on_a_slow_disk_those_who_come_back_share_one_sync(served):
+    clients = [served.connect() for _ in range(10)]
+    write_through_slow_sync(served, clients)       # the first sync of a segment is a job
+    served.driver.syncer.gather_ns_max = PATIENCE_S * 10**9
+    served.driver.syncer.gather_percent = 10**6
+    write_through_slow_sync(served, clients)
+    for client in clients:
+        assert served.send(client, "INCR", "a") == b""
+    served.driver.syncer.gather_ns_max = 0
+    served.run_sync()
+    assert all(read(client) for client in clients) and served.sync_count == 3
+
+
+def test_those_who_do_not_come_back_are_waited_for_only_a_moment(served):
+    clients = [served.connect() for _ in range(10)]
+    for some in (clients, clients, clients[:4]):
+        write_through_slow_sync(served, some)
+    assert served.sync_count == 3

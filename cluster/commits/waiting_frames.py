@@ -7,7 +7,6 @@ the majority, and a slow disk at the leader holds nobody up.
 """
 
 from collections.abc import Callable
-from functools import partial
 from typing import Any
 
 from cluster.timing import timers
@@ -33,7 +32,7 @@ class WaitingFrames:
     def add(self, name: Name, answer: Callable[[bool], None], fail: Callable[[str], None]) -> None:
         """Call `answer(is_chosen)` after this node's next sync, or `fail(reason)` if that fails."""
         self.frames[name] = WaitingFrame(answer)
-        self.commits.after_sync(partial(self.synced, name, fail))
+        self.commits.answer_after_sync(self.synced, name, fail)
 
     def receive_note(self, name: Name) -> None:
         if (frame := self.frames.get(name)) is not None:

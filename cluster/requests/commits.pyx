@@ -9,6 +9,7 @@ commit log (commits/leader.pyx), so that is left to the next sync, or to one aft
 """
 
 from collections import deque
+from functools import partial
 
 from cluster.bus.headers cimport AppendedHeader, clear_header
 from cluster.bus.promises cimport HEADER_AT, KIND_AT, is_promise
@@ -17,6 +18,10 @@ from cluster.bus.wire cimport ACKNOWLEDGE, APPENDED, APPLIED, COMPARED, SYNCED, 
 from cluster.quorum.tally cimport Tally
 
 SYNC_PERIOD_MS = 100
+
+
+class LaterAnswer(partial):
+    """A callback of `after_sync` that answers another node. Like a held answer, it outlasts a hang."""
 
 
 cdef class Turn:
@@ -55,6 +60,10 @@ cdef class Commits(AnswerGate):
         """Call `callback(None)` when all that is stored by now counts, or `callback(reason)` if it never
         will."""
         self.callbacks.append(callback)
+
+    def answer_after_sync(self, callback, *args):
+        """`after_sync` for `callback(*args, failure)`, which answers another node."""
+        self.after_sync(LaterAnswer(callback, *args))
 
     cdef int confirm_after_sync(self, object link, uint64_t request, int count, uint32_t since) except -1:
         """Tell a leader when the entries are synced that have just been acknowledged BEFORE_SYNC."""
@@ -121,12 +130,14 @@ cdef class Commits(AnswerGate):
         for callback in callbacks:
             callback(reason)
 
-    def sync_failed(self, str reason):
+    def sync_failed(self, str reason, bint only_hangs=False):
         """Tell this node's own waiters. The answers stay, since a sync that only hangs may yet end."""
         cdef Turn turn
         for turn in list(self.unsynced):
             requests, turn.requests = turn.requests, []
-            callbacks, turn.callbacks = turn.callbacks, []
+            callbacks = turn.callbacks
+            turn.callbacks = [one for one in callbacks if only_hangs and type(one) is LaterAnswer]
+            callbacks = [one for one in callbacks if not (only_hangs and type(one) is LaterAnswer)]
             self.refuse([request for request, _ in requests], reason)
             for callback in callbacks:
                 callback(reason)

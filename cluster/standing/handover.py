@@ -62,7 +62,7 @@ class Handover:
             self.resign()
         wait = self.judge.wait
         if self.judge.is_useless and wait is not None and wait.operation is not Operation.READ:
-            self.coordinator.commits.sync_failed(self.judge.cause)     # for those who wait for a sync
+            self.coordinator.commits.sync_failed(self.judge.cause, only_hangs=True)
 
     def resign(self) -> None:
         for leader in list(self.coordinator.logs.leaders.values()):

@@ -124,3 +124,18 @@ def test_a_short_time_out_does_not_grow():
         with pytest.raises(ReplyError, match="TIMEOUT"):
             client.call("SET", "k", 2)
         assert client.took_ms < SLOW_MS
+
+
+def test_a_follower_whose_sync_hangs_keeps_its_links_and_answers_later():
+    with simulated("aaa", always=True) as cluster:
+        client = cluster.connect(0)
+        client.call("INCR", "n")
+        follower = next(machine for machine in cluster.machines if machine is not leader_of(cluster, "n"))
+        cluster.wait_ms(SLOW_MS)
+        follower.sync_ms = SLOW_MS
+        client.call("INCR", "n")
+        cluster.wait_ms(SLOW_MS / 10)
+        frames = follower.node.whole.logs.waiting_frames.frames
+        follower.node.coordinator.commits.sync_failed("it hangs", only_hangs=True)
+        assert frames
+        cluster.wait_until(lambda: not frames)

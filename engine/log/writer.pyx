@@ -38,8 +38,8 @@ ROOM_BYTES = 64 << 10              # that Engine.write_room() sets aside, for a 
 cdef uint64_t ROOM = ROOM_BYTES
 
 cpdef enum:
-    ZERO_BYTES = 256 << 10         # written at a time
-    SMALL_SYNC_BYTES = 32 << 10    # for a larger sync, writing its bytes twice costs more than it saves
+    ZERO_BYTES = 512 << 10         # written at a time
+    SMALL_SYNC_BYTES = 64 << 10    # for a larger sync, writing its bytes twice costs more than it saves
     SMALL_SYNCS_MIN = 16           # before the first zeros
     SMALL_SYNCS_MAX = 2 * SMALL_SYNCS_MIN
     PAGE_BYTES = 4096

@@ -61,9 +61,13 @@ cdef class Driver(Links):
     cdef HeldOutput held
     cdef uint64_t released_position                # up to which all that waited for a sync has gone on
     cdef uint64_t requested_waiters                # how many of them the syncer has heard of
-    cdef int last_fd                               # of the client that was read last
-    cdef uint64_t alone_since_ns                   # when another one was
-    cdef public uint64_t alone_ns_min              # for a client that is alone so long, the loop syncs
+    cdef int waiter_fd                             # of the client that has last waited for a sync
+    cdef uint64_t bystander_ns                     # when another one was last answered without a sync
+    cdef public uint64_t bystander_gap_ns          # for so long after that, the loop does not sync
+    cdef uint64_t gather_until_ns                  # later, the thread syncs; 0 if it does so anyway
+    cdef int serve_until_synced(self, int count) except -1
+    cdef bint may_sync_here(self) noexcept
+    cdef bint is_sync_left(self) noexcept
     cdef int note_run(self, Connection connection) except -1
     cdef int send_replies(self) except -1
     cdef int ask_for_sync(self) except -1

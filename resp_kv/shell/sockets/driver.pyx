@@ -8,7 +8,8 @@ is ready. A turn serves batches:
 So a reply never leaves before the record it acknowledges is in the log, one write covers every
 command of the batch, and no object of the loop is made for a read or a send. With `sync_always`
 the replies that may tell of unsynced writes wait for their sync (held_output.pyx). That runs on a thread
-(storage/syncer.pyx), unless it is quick and a single client is all there is to serve.
+(storage/syncer.pyx). But while all clients only write, and the disk is quick, waking a thread costs more than
+it gains. Then the loop serves all who are ready, and syncs by itself once nobody is left.
 
 While batches follow each other closely, the turn waits up to `linger_ms` for the next one in its own set,
 unless somebody waits for the loop itself. After `budget_ns` it gives way to the loop's other work; if there
@@ -88,6 +89,7 @@ cdef enum:
     CACHE_LINE_BYTES = 64
     REST_BYTES_MAX = 32 << 20          # of a departed client's socket; more than a kernel usually holds
     REST_READ_BYTES = 64 * 1024
+    GATHERED_SYNCS = 2                 # work that takes longer than so many syncs is worth overlapping
 cdef char[REST_READ_BYTES] rest_buffer     # a command that is running may lie in the driver's own
 
 cdef extern from *:
@@ -136,7 +138,7 @@ cdef class Driver(Links):
         self.links, self.touched_links, self.room_links = {}, [], []
         self.syncer, self.held = Syncer(self.engine), HeldOutput()
         self.watch(self.syncer.fd)
-        self.alone_ns_min = 20_000_000
+        self.bystander_gap_ns = 100_000_000
         self.allow_unsent(0)
         self.budget_ns, self.share_ns, self.linger_ms = 2_000_000, 1_000_000, LINGER_MS
 
@@ -185,7 +187,7 @@ cdef class Driver(Links):
         cdef uint64_t now, stay_until_ns = self.turn_began + STAY_NS_MAX
         cdef int count = epoll_wait(self.epoll_fd, self.events, EVENTS_MAX, 0)
         while count > 0 or self.behind:
-            self.serve_batch(count)
+            self.serve_until_synced(count)
             now = self.batch_end_ns = self.meet_deadlines()
             if self.usual_gap_ns > DENSE_GAP_NS_MAX:
                 return 0
@@ -202,6 +204,24 @@ cdef class Driver(Links):
                 count = self.linger(now)
         if count == 0:                     # otherwise a signal has ended the wait, and answers may be unread
             self.meet_deadlines()
+        return 0
+
+    cdef int serve_until_synced(self, int count) except -1:
+        """Serve a batch. If it leaves its sync to the loop, serve whoever is ready before that, too."""
+        self.gather_until_ns = 0
+        if self.may_sync_here():
+            self.gather_until_ns = monotonic_ns() + GATHERED_SYNCS * 1000 * self.syncer.shared.usual_usec
+        try:
+            self.serve_batch(count)
+            while self.is_sync_left():
+                count = epoll_wait(self.epoll_fd, self.events, EVENTS_MAX, 0)
+                if count <= 0:
+                    self.requested_waiters = self.held.waiter_count
+                    self.sync_soon(0, True)
+                    return self.take_syncs()
+                self.serve_batch(count)
+        finally:
+            self.gather_until_ns = 0
         return 0
 
     cdef int serve_batch(self, int count) except -1:
@@ -326,8 +346,6 @@ cdef class Driver(Links):
         cdef bint is_parked = connection.waiting
         connection.receive(self.buffer, count)
         self.note_run(connection)
-        if fd != self.last_fd:
-            self.last_fd, self.alone_since_ns = fd, self.traffic.turn_ns
         connection.greedy = connection.waiting == WAIT_SHARE
         if not is_parked and (connection.waiting or self.brake.holds_back(connection, count)):
             if connection.waiting == WAIT_ROOM and self.traffic.slow_links == 0:
@@ -434,6 +452,10 @@ cdef class Driver(Links):
             connection.may_show_unsynced &= connection.replies.count != 0      # some stand behind a cold read
             if connection.closed:
                 continue
+            if must_wait:
+                self.waiter_fd = (<Stream>connection.stream).fd
+            elif connection.out.size > connection.mark and (<Stream>connection.stream).fd != self.waiter_fd:
+                self.bystander_ns = self.traffic.turn_ns
             if must_wait or (<Stream>connection.stream).held:
                 self.held.hold(connection, position if must_wait else self.held.position)
                 self.flush_cleared(connection)
@@ -881,12 +903,22 @@ cdef class Driver(Links):
             position = self.coordinator.commits.wanted_position
         if position <= self.engine.synced_position:
             return 0
-        cdef bint may_block = (self.coordinator is None and not self.behind and self.syncer.is_quick()
-                               and self.traffic.turn_ns > self.alone_since_ns + self.alone_ns_min)
+        if self.gather_until_ns and self.may_sync_here() and monotonic_ns() < self.gather_until_ns:
+            return 0
+        self.gather_until_ns = 0
         if position > self.syncer.shared.wanted or self.engine.refused is not None:
-            self.sync_soon(waiters - self.requested_waiters, may_block)
+            self.sync_soon(waiters - self.requested_waiters)
         self.requested_waiters = waiters
-        return self.take_syncs() if may_block else 0
+        return 0
+
+    cdef bint may_sync_here(self) noexcept:
+        """Return whether the loop may block for a sync, since that holds up nobody who does not need one."""
+        return (self.store.tracks_unsynced and not self.behind and self.syncer.is_quick()
+                and self.traffic.turn_ns >= self.bystander_ns + self.bystander_gap_ns and self.syncer.is_idle())
+
+    cdef bint is_sync_left(self) noexcept:
+        """Return whether replies wait for a sync that `ask_for_sync` has left to the loop."""
+        return self.gather_until_ns != 0 and self.held.position > self.engine.synced_position
 
     cdef int take_syncs(self) except -1:
         """Go on with what the log is synced for by now, which a flush may have done, too. Call it in a batch,

@@ -24,7 +24,7 @@ class Gated(Served):
         super().__init__(directory, disk=disk)
         self.engine.sync()
         self.driver.use_sync_policy(True)
-        self.driver.alone_ns_min = 1 << 60     # the loop never syncs by itself
+        self.driver.bystander_gap_ns = 1 << 60         # the loop never syncs by itself
         disk.instant, disk.fault = True, self.gate
         self.disk = disk
 
@@ -213,19 +213,26 @@ def write_through_slow_sync(served, clients):
 def test_the_loop_leaves_a_slow_disk_to_the_thread_even_for_a_lone_client(served):
     client = served.connect()
     write_through_slow_sync(served, [client])
-    served.driver.alone_ns_min = 0
+    served.driver.bystander_gap_ns = 0
     write_through_slow_sync(served, [client])
     assert served.sync_count == 2
 
 
-def test_the_loop_syncs_a_quick_disk_for_a_lone_client_but_not_beside_another(served):
-    alone, other = served.connect(), served.connect()
+def test_the_loop_syncs_a_quick_disk_for_writers_but_not_beside_a_reader(served):
+    writer, other = served.connect(), served.connect()
     served.allowed.release(1000)
     while not 0 < served.driver.syncer.usual_usec < 500:
-        served.send(alone, "INCR", "a")
+        served.send(writer, "INCR", "a")
         served.end_sync()
-    served.driver.alone_ns_min, count = 0, served.sync_count
-    assert served.send(alone, "SET", "b", "1").endswith(b"+OK\r\n") and served.sync_count == count
+    served.turns_until(lambda: time.sleep(0.001) or not served.driver.syncer.is_running)
+    served.driver.bystander_gap_ns, count = time.monotonic_ns() // 2, served.sync_count
+    while not served.send(other, "SET", "b", "1"):     # a busy machine can make the batch too long for that
+        served.end_sync()
+        read(other)
+        count += 1
+    assert served.sync_count == count
+    assert served.send(other, "GET", "c") == b"$-1\r\n"
+    assert served.send(writer, "GET", "c").endswith(b"$-1\r\n")
     served.send(other, "SET", "b", "2")
     served.turns_until(lambda: time.sleep(0.001) or served.sync_count > count)
 

@@ -159,6 +159,8 @@ cdef class BlindWrites(Course):
         cdef OutcomeHeader header
         take_header(&header, frame)
         cdef int status = header.status
+        if is_synced_pair(request, frame):
+            return self.go_on_paired(request, frame)
         if frame.kind != OUTCOME or header.hlc != request.hlc or (
                 (header.flags & DELEGATED != 0) != (request.state == AT_DELEGATE)):
             return 0               # of an earlier round: an outcome names the stamp, too
@@ -315,3 +317,10 @@ cdef bint was_taken_by_enough(Write request, Plan newest, const OutcomeHeader* h
     cdef uint32_t taken = <uint32_t>header.taken_by
     return taken != 0 and header.since == plan.since and (
         plan.need(request.level, True).met(taken | mine))
+
+
+cdef bint is_synced_pair(Write request, const Frame* frame) noexcept:
+    """Return whether this acknowledgement has overtaken the PAIRED outcome, all of whose fields it repeats."""
+    cdef const AckHeader* ack = <const AckHeader*>&frame.header
+    return (frame.kind == ACKNOWLEDGE and request.state == AT_COORDINATOR and ack.status == APPLIED
+            and ack.hlc == request.hlc and ack.actor == request.actor and ack.since == request.plan.since)

@@ -250,6 +250,8 @@ cdef class Requests:
                     frame.kind == OUTCOME and type(request) is Write and (<Write>request).was_forwarded):
                 return request.course.receive(request, -1, frame)
             return 0
+        if request.target == member and type(request) is Write:    # it may have paired (blind.pyx)
+            return request.course.receive(request, -1, frame)
         if request.target >= 0 or frame.header.since != request.plan.since:
             return 0               # to what was asked before, or under an older plan
         position = request.plan.position(frame.header.member if frame.header.flags & HINTED else member)

@@ -140,6 +140,7 @@ def test_a_bad_disk_and_then_a_silent_node_take_no_period_away(cluster, node, tm
 
 def test_no_backup_without_a_majority_of_complete_replicas(cluster, tmp_path):
     backups = tmp_path / "backups"
+    cluster[1].client().config_set("appendfsync", "everysec")      # so that a reboot makes it incomplete
     write_all(cluster, "value")
     cluster.kill(2)
     cluster.kill(1)

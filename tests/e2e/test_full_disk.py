@@ -6,6 +6,7 @@ import os
 import shutil
 import threading
 import time
+from pathlib import Path
 
 import pytest
 import redis
@@ -87,7 +88,14 @@ def is_settled(node):
     suffixes = [path.suffix for path in node.data.iterdir()]
     return (info["disk_full"] and info["log_bytes"] < 1 << 18
             and not info["sealed_bytes"] and not info["compactions_running"]
-            and suffixes.count(".log") <= 1 and suffixes.count(".sst") == info["tables"])
+            and suffixes.count(".log") <= 1 and suffixes.count(".sst") == info["tables"]
+            and not holds_removed_file(node))
+
+
+def holds_removed_file(node):
+    """A large file is freed in steps, after its name has gone."""
+    paths = map(os.path.realpath, Path(f"/proc/{node.process.pid}/fd").iterdir())
+    return any(path.endswith((".log (deleted)", ".sst (deleted)")) for path in paths)
 
 
 def keep_full(nodes):

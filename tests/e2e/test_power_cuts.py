@@ -1,4 +1,8 @@
-"""A node that may have lost acknowledged writes vouches for nothing until it has caught up."""
+"""A node that may have lost acknowledged writes vouches for nothing until it has caught up.
+
+These clusters choose `appendfsync everysec`, with which a power cut loses writes. test_snapshots.py and
+test_remount.py have the same faults with the default.
+"""
 
 import json
 import shutil
@@ -17,12 +21,13 @@ from tests.e2e.server import eventually
 from tests.rot import blocks_with, flip, tables_in
 
 SUSPECT = "may have lost its latest writes"
+EVERYSEC = (*FEW_PARTITIONS, "--appendfsync", "everysec")
 KEYS = [f"lock:{number}" for number in range(40)]
 
 
 @pytest.fixture
 def cluster(tmp_path):
-    with Cluster(tmp_path, *FEW_PARTITIONS) as made:
+    with Cluster(tmp_path, *EVERYSEC) as made:
         yield made
 
 
@@ -203,7 +208,7 @@ def test_a_node_that_has_lost_nothing_makes_a_majority_at_once(cluster, ending):
 
 @pytest.mark.long
 def test_leaving_appendfsync_always_counts_at_once(tmp_path):
-    with Cluster(tmp_path, *FEW_PARTITIONS, "--appendfsync", "always") as cluster:
+    with Cluster(tmp_path, *FEW_PARTITIONS) as cluster:
         cluster[0].client().config_set("appendfsync", "everysec")
         PowerCut(cluster[0]).strike()
         cluster.start(0)
@@ -228,7 +233,7 @@ def test_the_start_after_a_failed_fsync_is_suspect(cluster, ending):
 
 
 def test_a_cluster_of_one_goes_on(tmp_path):
-    with Cluster(tmp_path, *FEW_PARTITIONS, nodes=1) as cluster:
+    with Cluster(tmp_path, *EVERYSEC, nodes=1) as cluster:
         assert take_locks(cluster[0], 1) == len(KEYS)
         PowerCut(cluster[0]).strike()
         cluster.start(0)

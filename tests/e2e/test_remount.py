@@ -5,15 +5,16 @@ import os
 import struct
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from resp_kv.shell.storage.own_files import SUPERBLOCK_FILE
 from resp_kv.shell.superblock import superblock_id
-from tests.e2e.cluster import FEW_PARTITIONS, Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted
 from tests.e2e.server import eventually
 from tests.e2e.small_disk import small_disk
-from tests.e2e.test_power_cuts import KEYS, SUSPECT, has_caught_up, take_locks
+from tests.e2e.test_power_cuts import EVERYSEC, KEYS, SUSPECT, has_caught_up, take_locks
 
 SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, struct.pack("I", 2)
 PRINT_ID = "import sys; from resp_kv.shell.superblock import *; print(superblock_id(sys.argv[1]))"
@@ -65,7 +66,7 @@ def test_other_file_systems_give_no_evidence():
 
 @pytest.mark.parametrize("kind", ["ext4", pytest.param("xfs", marks=pytest.mark.long)])
 def test_only_a_new_superblock_after_an_unclean_stop_is_suspect(tmp_path, kind):
-    cluster = Cluster(tmp_path, *FEW_PARTITIONS)
+    cluster = Cluster(tmp_path, *EVERYSEC)
     node = cluster[0]
     node.data = tmp_path / "disk" / "data"
     with small_disk(tmp_path / "disk", 600, kind) as folder, cluster:
@@ -98,3 +99,42 @@ def test_only_a_new_superblock_after_an_unclean_stop_is_suspect(tmp_path, kind):
         node.kill()
         cluster.start(0)
         assert node.log.count(SUSPECT) == 1
+
+
+@pytest.mark.parametrize("count", [1, 3])
+def test_by_default_no_acknowledged_write_is_lost_when_all_lose_their_disk_at_once(tmp_path, count):
+    """The file system ends under load, and keeps only what was synced."""
+    cluster = Cluster(tmp_path, *FEW_PARTITIONS, nodes=count)
+    for number, node in enumerate(cluster.nodes):
+        node.data = tmp_path / "disk" / f"data{number}"
+    with small_disk(tmp_path / "disk", 1000, "ext4") as folder, cluster:
+        acknowledged = [[] for _ in range(2 * count)]
+        with ThreadPoolExecutor(len(acknowledged)) as pool:
+            for number, keys in enumerate(acknowledged):
+                pool.submit(write_until_refused, cluster[number % count], number, keys)
+            try:
+                eventually(lambda: all(len(keys) > 100 for keys in acknowledged))
+                shut_down(folder)
+            finally:
+                for node in cluster.nodes:
+                    node.kill()
+        mount_again(folder)
+        survivors = cluster.nodes[-2:]
+        for node in survivors:
+            node.start(wait=False)
+        for node in survivors:
+            node.wait_until_up()
+        keys = [key for some in acknowledged for key in some]
+        client = survivors[0].client()
+        eventually(lambda: accepted(lambda: client.mget(keys)))
+        assert client.mget(keys) == [b"1"] * len(keys)
+        assert not any(SUSPECT in node.log for node in survivors)
+
+
+def write_until_refused(node, number, acknowledged):
+    """Even writers send plain commands, and odd ones logged ones."""
+    client = node.client()
+    while True:
+        key = f"{number}:{len(acknowledged)}"
+        client.execute_command("INCRBY" if number % 2 else "SET", key, 1)
+        acknowledged.append(key)

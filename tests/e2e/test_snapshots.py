@@ -17,14 +17,13 @@ from tests.e2e.power_cut import PowerCut, reboot
 from tests.e2e.server import eventually
 from tests.e2e.test_power_cuts import KEYS, SUSPECT, has_caught_up, take_locks
 
-OPTIONS = (*FEW_PARTITIONS, "--appendfsync", "always")
 OLDER_COPY = f"its folder is an older copy, so this node {SUSPECT}"
 WITNESS, RESTORED, STALE = range(3)
 
 
 @pytest.fixture
 def cluster(tmp_path):
-    with Cluster(tmp_path, *OPTIONS) as made:
+    with Cluster(tmp_path, *FEW_PARTITIONS) as made:
         yield made
 
 
@@ -150,7 +149,7 @@ def test_a_kill_before_it_has_caught_up_does_not_end_the_suspicion(cluster):
 
 @pytest.mark.long
 def test_any_of_five_nodes_is_a_witness_and_one_that_comes_later_causes_no_second_start(tmp_path):
-    with Cluster(tmp_path, *OPTIONS, nodes=5) as cluster:
+    with Cluster(tmp_path, *FEW_PARTITIONS, nodes=5) as cluster:
         snapshot = PowerCut(cluster[RESTORED])
         assert take_locks(cluster[RESTORED], 0) == len(KEYS)
         for number in 0, 2, 3:

@@ -9,12 +9,14 @@ import sys
 
 from resp_kv.routing.across.attempt import Attempt
 from resp_kv.routing.across.parts import Step
+from resp_kv.routing.across.resolver import Resolver
 
 DECIDE, COMMIT = Attempt.decide, Attempt.commit
 
 
 class Standstill:
     def start(self, then):
+        Resolver.tick = Resolver.meet_mark = lambda *_: None       # a slow answer would end the attempt
         print("an attempt stands still", flush=True)
 
 

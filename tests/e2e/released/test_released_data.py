@@ -185,11 +185,9 @@ def test_a_cluster_opens_whole_and_delivers_its_hints(release, name, tmp_path):
         cluster[0].start(wait=False)
         cluster.start(1)
         wait_for_unfinished(cluster[0], expected)
-        # A finished entry replaces the hints of its keys, which are then counted twice and replayed once.
-        replaced = sum(command[0] == "TYPE" for command, _ in expected.get("unfinished", []))
-        kept = eventually(lambda: hints_of(cluster, "count")) - replaced
-        if release in WITH_CLUSTER_STATE and name == "three-nodes":
-            kept = stored_hints(release, name, tmp_path / "copy")      # resolvers replace hints at any time
+        eventually(lambda: hints_of(cluster, "count"))
+        # A node counts a hint again when a finished entry or a resolver replaces it.
+        kept = stored_hints(release, name, tmp_path / "copy")
         assert all(row["purged-below-ms"] > 0 for row in maps(cluster[0].link(), "KV.PARTITIONS"))
         cluster.start(2)
         eventually(lambda: not hints_of(cluster, "count"))

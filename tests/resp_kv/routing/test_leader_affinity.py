@@ -70,7 +70,8 @@ def test_other_loads_leave_the_coordinators_alone(nodes, commands):
 @pytest.mark.parametrize(("round_trip_ms", "wanted"), [(0, 2), (70, -1)])
 def test_plain_commands_count_unless_a_member_is_distant(nodes, round_trip_ms, wanted):
     nodes[2].timers.use_round_trips({3: round_trip_ms})
-    load(nodes, {2: ["SET n 1", "GET n"] * RATE})
+    writes = [f"SET {{n}}{number} 1" for number in range(RATE)]
+    load(nodes, {2: writes + ["GET n"] * RATE})    # a read of a key that is being written would be logged
     assert favoured(nodes) == {wanted}
 
 

@@ -7,6 +7,8 @@ from unittest.mock import patch
 import pytest
 
 from cluster.placement.document import DOCUMENT_FILE
+from cluster.quorum.failure import Failure
+from resp_kv.routing.execute.plain_writes import PlainWriteLog
 from tests.sim.changes import Change
 from tests.sim.checkers import Violation, check_nothing
 from tests.sim.clock import EPOCH_MS
@@ -110,15 +112,25 @@ def test_a_set_that_enters_the_log_in_its_first_turn_is_observed(search):
                  calls(Witness, "enter_log", is_unobserved), first=707304430)
 
 
-@pytest.mark.parametrize(("is_back_from_the_log", "first"), [(False, 241415190), (True, 241415368)])
-def test_a_set_that_enters_the_log_at_once_expires_by_its_first_turn(search, is_back_from_the_log, first):
+@pytest.mark.parametrize("is_back_from_the_log", [False, True])
+def test_a_set_that_enters_the_log_at_once_expires_by_its_first_turn(search, is_back_from_the_log):
+    """A log seldom refuses a write that it has accepted, so here it refuses those that were not yet sent."""
+    take = PlainWriteLog.write
+
+    def take_or_refuse(log, request, yields_above, is_in_doubt, then):
+        if is_back_from_the_log and not request.exposure and not is_in_doubt:
+            log.coordinator.env.call_later(5, partial(then, Failure("NOQUORUM no leader", definite=True)))
+        else:
+            take(log, request, yields_above, is_in_doubt, then)
+
     def has_another_deadline(node, operation):
         is_case = (operation in node.writing) == bool(operation.dots) == is_back_from_the_log
         return operation.life_ms and is_case and (
             node.clock.now_ms + operation.life_ms - EPOCH_MS != operation.deadline_ms)
 
-    search.reach(lambda seed: replace(options_of_seed("", seed), markers=True),
-                 calls(ObservedNode, "note_deadline", has_another_deadline), first=first)
+    with patch.object(PlainWriteLog, "write", take_or_refuse):
+        search.reach(lambda seed: replace(options_of_seed("", seed), markers=True),
+                     calls(ObservedNode, "note_deadline", has_another_deadline), first=241415190)
 
 
 def test_a_node_that_is_replaced_before_it_has_kept_a_document_stays_outside():

@@ -70,6 +70,7 @@ class Options(NamedTuple):
     read_timeout_ms: int = 5000
     write_timeout_ms: int = 2000
     sloppy: bool = False
+    sloppy_spread: bool = False
     sloppy_whole: bool = False
     wait_for_sync: bool = False            # a write counts here when it is synced
     clock_entries_max: int = 10
@@ -162,7 +163,7 @@ class ClusterNode(membership.Events):
         defaults.read_timeout_ms = options.read_timeout_ms
         defaults.write_timeout_ms = options.write_timeout_ms
         defaults.sloppy, defaults.wait_for_sync = options.sloppy, options.wait_for_sync
-        defaults.sloppy_whole = options.sloppy_whole
+        defaults.sloppy_spread, defaults.sloppy_whole = options.sloppy_spread, options.sloppy_whole
         self.replica.clock_entries_max = options.clock_entries_max
         self.standings.handover.use_leases(options.lease_reads)
         self.coordinator.affinity.rate_min = options.leader_affinity_rate

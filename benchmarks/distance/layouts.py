@@ -28,7 +28,7 @@ class Layout(NamedTuple):
 
 LAYOUTS = {
     "zones": Layout("abc", "abc", ["replication-factor a:1,b:1,c:1"], {"db": 1}),
-    "standby": Layout("aaabb", "a", ["replication-factor a:3,b:2", "sloppy-quorum no"], {"db": 1}),
+    "standby": Layout("aaabb", "a", ["replication-factor a:3,b:2"], {"db": 1}),
     "active sites": Layout(
         "aaabbb", "ab",
         ["replication-factor a:3,b:3", "read-consistency LOCAL_QUORUM", "write-consistency LOCAL_QUORUM",

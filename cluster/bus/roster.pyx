@@ -205,9 +205,10 @@ cdef class Roster:
             not self.needs_replicas(plan, database, level, flags))
 
     cpdef bint needs_replicas(self, Plan plan, int database, int level, uint8_t flags) except -1:
-        """Return whether fallbacks are ruled out because the database is whole and the level needs a
+        """Return whether fallbacks are ruled out because nobody has chosen them and the level needs a
         majority, of the old or the new replicas. Both sides of a split could serve it otherwise."""
-        if not WHOLE <= database < RECEIPTS or flags & SLOPPY or self.defaults.sloppy_whole:
+        if database >= RECEIPTS or flags & SLOPPY or (
+                self.defaults.sloppy_whole if database >= WHOLE else self.defaults.sloppy_spread):
             return False
         return level == QUORUM or level == LOCAL_QUORUM or levels.is_majority(level, min(plan.set_sizes()))
 

@@ -17,10 +17,11 @@ takes the steps, and asks the others whether they have copied the partition, too
 Members of which an operator has said that they are dead are waited for nowhere: whoever is left of the old
 replicas has all that there is, and is all who could answer a reader.
 
-**No step is taken while most of a partition's replicas are down** and others stand in for them (sloppy
-quorum, quorum/stand_ins.py). What was acknowledged since may be with these alone, as hints for whom they
-stand in for; and who stands in hangs on where the partition is. So each step would send readers to somebody
-who knows of nothing, and a newcomer that has copied all replicas would not have all.
+**No step is taken while most of a partition's replicas are down**, since any request may have
+asked others to stand in for them (sloppy quorum, quorum/stand_ins.py). What was acknowledged since may be with
+these alone, as hints for whom they stand in for; and who stands in hangs on where the partition is. So each
+step would send readers to somebody who knows of nothing, and a newcomer that has copied all replicas would
+not have all.
 
 Where nobody comes (a copy goes, replicas change places) the first of the new replicas that lives does all of
 it. Before a copy goes, it sees to it that most of the others have everything (shrinking.py).
@@ -218,8 +219,7 @@ class Moves:
 
     def needs_nobody_else(self, where, then):
         """Whether most of those live that are read, before a step and after it; the dead are not counted."""
-        return not self.repairer.coordinator.defaults.sloppy or all(
-            self.mostly_live(members) for members in (where.readable, then.readable))
+        return all(self.mostly_live(members) for members in (where.readable, then.readable))
 
     def mostly_live(self, members):
         expected = [member for member in members if member not in self.document.dead]

@@ -20,7 +20,7 @@
 # replicas as it has copies, and name all these pods in the cluster-seeds of each, as in kv-a-0.kv:16379.
 # Pods must reach each other at their own addresses. Then add the layout's args to all:
 #   zones:         --replication-factor, "a:1,b:1,c:1",
-#   standby:       --replication-factor, "a:3,b:2", --sloppy-quorum, "no",
+#   standby:       --replication-factor, "a:3,b:2",
 #   active sites:  --replication-factor, "a:3,b:3",
 #                  --read-consistency, "LOCAL_QUORUM", --write-consistency, "LOCAL_QUORUM",
 #                  --user-consistency, "jobs READ QUORUM WRITE QUORUM",        (make that user with ACL SETUSER)

@@ -508,12 +508,13 @@ copies("write-consistency", Level("ANY"), "QUORUM",
 copies("user-consistency", UserChoices(), "",
        "The levels of one user's connections, in the words of KV.CONSISTENCY; a line for each user. A name "
        "alone ends them.", mutable=True, ours=True, needs=CLUSTER)
-copies("sloppy-quorum", YesNo(), "yes",
-       "Let the next healthy node without a copy stand in for a replica that is down; no: only replicas "
-       "count. For a majority in a whole database, see sloppy-whole-databases.",
+copies("sloppy-quorum", Enum("yes", "no", "always"), "yes",
+       "Whether a node without a copy may stand in for a replica that is down. yes: at levels below a "
+       "majority, and after SLOPPY yes. always: also for a majority in a spread database, which both sides of "
+       "a network split then serve.",
        mutable=True, ours=True, needs=CLUSTER)
 copies("sloppy-whole-databases", YesNo(), "no",
-       "Let sloppy-quorum hold in whole databases, too, at the levels that need a majority. With more nodes "
+       "Let fallbacks count in whole databases, too, at the levels that need a majority. With more nodes "
        "than copies, both sides of a network split then serve, and such a database is no longer one Redis.",
        mutable=True, ours=True, needs=WHOLE_FALLBACKS)
 copies("lease-reads", YesNo(), "yes",

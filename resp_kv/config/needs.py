@@ -61,7 +61,7 @@ CLUSTER_CLIENTS = CLUSTER + need(lambda values: not values["cluster-standalone"]
                                  "cluster-standalone is yes, which admits no cluster clients")
 REDIRECTS = CLUSTER + need(lambda values: values["cluster-redirect"] == "yes", "cluster-redirect is not yes")
 WHOLE_FALLBACKS = (
-    CLUSTER + need(lambda values: values["sloppy-quorum"], "sloppy-quorum is no")
+    CLUSTER + need(lambda values: values["sloppy-quorum"] != "no", "sloppy-quorum is no")
     + need(lambda values: values["cluster-whole-databases"], "cluster-whole-databases is empty"))
 SHARED_USERS = CLUSTER + either(
     need(lambda values: values["cluster-shared-users"], "cluster-shared-users is no"),

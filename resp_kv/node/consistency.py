@@ -30,7 +30,7 @@ class Consistency:
 
 
 def usual_flags(config):
-    return 0 if config.get("sloppy-quorum") else STRICT
+    return STRICT if config.get("sloppy-quorum") == "no" else 0
 
 
 def consistency_of(client: Any) -> Consistency:

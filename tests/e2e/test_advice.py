@@ -96,7 +96,10 @@ def test_a_dead_node_of_three_is_replaced_and_a_fourth_brings_fallbacks(tmp_path
         assert "sloppy-quorum" not in str(doctor())
         with cluster.newcomer("fourth") as fourth:
             settle(cluster[0], 4)
-            assert "set sloppy-quorum no" in str(doctor()["recommendations"])
+            assert "sloppy-quorum" not in str(doctor())
+            for node in (*cluster.nodes, fourth):
+                node.client().config_set("sloppy-quorum", "always")
+            assert "sloppy-quorum is always" in str(doctor()["recommendations"])
             assert "sloppy-quorum" not in str(doctor()["findings"])
             paste(f"resp-kv cluster leave {at(fourth)} --at {first}")
             settle(cluster[0], 3)

@@ -75,9 +75,9 @@ def test_fallbacks_stand_in_for_two_replicas_that_are_down(tmp_path):
             eventually(lambda client=client: len(declared_down(client)) == 2)
 
         client = five[left].client(single_connection_client=True)
-        client.execute_command("KV.CONSISTENCY", "SLOPPY", "no")
-        with pytest.raises(redis.ResponseError, match="^NOQUORUM"):
-            client.set("cart", "refused")
+        for words in ("SET", "cart", "refused"), ("GET", "cart"), ("INCR", "cart"), ("LPOP", "cart"):
+            with pytest.raises(redis.ResponseError, match="^NOQUORUM"):
+                client.execute_command(*words)
         client.execute_command("KV.CONSISTENCY", "SLOPPY", "yes")
         assert client.set("cart", "milk") and client.get("cart") == b"milk"
         assert kept(five, set(range(5)) - {left, *lost})

@@ -41,7 +41,7 @@ def strict_nodes(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def sloppy_nodes(tmp_path_factory):
-    with running(tmp_path_factory.mktemp("sloppy"), "--sloppy-quorum", "yes") as cluster:
+    with running(tmp_path_factory.mktemp("sloppy"), "--sloppy-quorum", "always") as cluster:
         yield cluster
 
 
@@ -214,7 +214,7 @@ def test_a_delete_on_one_side_stays(sloppy):
 
 @pytest.mark.long
 def test_two_of_five_are_cut_off_together(tmp_path):
-    with running(tmp_path, "--sloppy-quorum", "yes", nodes=5) as cluster:
+    with running(tmp_path, "--sloppy-quorum", "always", nodes=5) as cluster:
         clients = [node.client() for node in cluster.nodes]
         sides = [0, 1], [2, 3, 4]
         keys = [list(itertools.islice(keys_within(cluster, side), 101)) for side in sides]

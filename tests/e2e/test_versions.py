@@ -114,7 +114,7 @@ def test_levels_of_one_command(nodes):
 
 def test_levels_of_a_connection(cluster):
     client = cluster[0].client(protocol=3, single_connection_client=True)
-    usual = {b"READ": b"QUORUM", b"WRITE": b"QUORUM", b"SLOPPY": b"yes", b"READ-TIMEOUT": 5000,
+    usual = {b"READ": b"QUORUM", b"WRITE": b"QUORUM", b"SLOPPY": b"no", b"READ-TIMEOUT": 5000,
              b"WRITE-TIMEOUT": 2000}
     assert client.execute_command("KV.CONSISTENCY") == usual
     client.execute_command("KV.CONSISTENCY", "READ", "ONE", "WRITE", "ALL", "TIMEOUT", "30000")

@@ -270,8 +270,8 @@ class Credulous(Honest):
 
 class Generous(Honest):
     def started(self, node):
-        node.coordinator.defaults.sloppy = True
-        node.front.config.set({"sloppy-quorum": "yes"})
+        node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_spread = True
+        node.front.config.set({"sloppy-quorum": "always"})
 
 
 class RewritingKeyspace(KeyspaceView):

@@ -141,7 +141,8 @@ class Node(Environment, membership.Events):
     def options(self):
         options = self.world.options
         return Options(
-            write_timeout_ms=options.write_ms, sloppy=options.sloppy, wait_for_sync=options.always,
+            write_timeout_ms=options.write_ms, sloppy=options.sloppy, sloppy_spread=options.sloppy,
+            wait_for_sync=options.always,
             hint_window_ms=options.hint_window_ms, hint_bytes_max=1 << 30 if options.hints else 0,
             lease_reads=options.lease_reads, repair=RepairOptions(
                 options.repair_rate, options.repair_interval_ms, options.drop_delay_ms))

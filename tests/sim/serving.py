@@ -64,7 +64,7 @@ class ServingNode(Node):
 
     def settings(self):
         """Return the node's directives."""
-        return {"cluster-enabled": "yes", "sloppy-quorum": "yes" if self.world.options.sloppy else "no"}
+        return {"cluster-enabled": "yes", "sloppy-quorum": "always" if self.world.options.sloppy else "no"}
 
     def new_host(self):
         return MemoryHost(self.machine.files, partial(self.world.network.may_connect, self.number))

@@ -75,13 +75,13 @@ def soak(seconds, seed, nodes=3, level="QUORUM", keep=False, directives=()):
     strict = seed % 2 == 0 and nodes <= COPIES
     folder = Path(tempfile.mkdtemp(prefix="soak-"))
     reason = why_not()
-    print(f"seed {seed}, {nodes} nodes, sloppy-quorum {'no' if strict else 'yes'}"
+    print(f"seed {seed}, {nodes} nodes, sloppy-quorum {'yes' if strict else 'always'}"
           + (f", no cuts: {reason}" if reason else "") + (f", {folder}" if keep else ""), flush=True)
     try:
         with contextlib.ExitStack() as running:
             network = None if reason else running.enter_context(Network(nodes + 1))
             cluster = running.enter_context(SoakCluster(
-                folder, "--sloppy-quorum", "no" if strict else "yes", "--read-consistency", level,
+                folder, "--sloppy-quorum", "yes" if strict else "always", "--read-consistency", level,
                 "--write-consistency", level, *directives, nodes=nodes, network=network))
             faults = running.enter_context(Faults(cluster, random.Random(seed), say))
             all_banks = [Banks(), AcrossBanks()] if level == "QUORUM" else [Banks()]

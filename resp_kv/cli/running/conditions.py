@@ -37,12 +37,11 @@ def for_spread_databases(sight: Sight, nodes: Nodes) -> Iterator[str]:
 
 
 def for_fallbacks(nodes: Nodes, layout: Layout) -> Iterator[str]:
-    where = places_by_value(nodes, "sloppy-quorum").get("yes")
+    where = places_by_value(nodes, "sloppy-quorum").get("always")
     if where and layout.members > layout.copies:
-        yield ("decide whether spread databases should use fallbacks, now that the cluster has more "
-               f"nodes ({layout.members}) than copies ({layout.copies}). With fallbacks, more commands work "
-               "while nodes are down, but both sides of a network split can accept writes, and a read can "
-               f"miss an acknowledged one. For the guarantees, set sloppy-quorum no on {where} ({PAGE})")
+        yield (f"sloppy-quorum is always on {where}, and the cluster has more nodes ({layout.members}) than "
+               f"copies ({layout.copies}). So both sides of a network split can accept writes, and a read can "
+               f"miss an acknowledged one. For the guarantees, set it to yes ({PAGE})")
 
 
 def for_levels(nodes: Nodes, layout: Layout) -> Iterator[str]:

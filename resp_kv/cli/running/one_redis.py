@@ -71,7 +71,7 @@ def of_settings(nodes: Nodes, layout: Layout) -> tuple[list[str], list[str]]:
 
 
 def of_fallbacks(nodes: Nodes) -> Iterator[str]:
-    sloppy = [node for node in nodes if node["settings"].get("sloppy-quorum") == "yes"]
+    sloppy = [node for node in nodes if node["settings"].get("sloppy-quorum") in ("yes", "always")]
     if where := places_by_value(sloppy, DIRECTIVE).get("yes"):
         yield (f"{DIRECTIVE} is yes on {where}, so with more nodes than copies {BROKEN}: {SPLIT}. "
                "Set it to no")
@@ -97,7 +97,7 @@ def weak_levels(nodes: Nodes, layout: Layout) -> Iterator[tuple[str, str, str]]:
 def of_users(nodes: Nodes, layout: Layout) -> Iterator[str]:
     for (user, choices), where in places_by_choices(nodes).items():
         has_fallbacks = layout.members > layout.copies and any(
-            node["settings"].get("sloppy-quorum") == "yes" for node in where)
+            node["settings"].get("sloppy-quorum") in ("yes", "always") for node in where)
         if (choices.sloppy and has_fallbacks) or (choices.write and not layout.is_enough(choices.write)):
             yield (f"user-consistency gives {user} {choices} on {listed(where)}, so for that user, and for "
                    f"keys that it writes, {BROKEN}")

@@ -186,6 +186,7 @@ def test_a_keeper_with_a_full_disk_hands_over_all_its_hints(tmp_path):
     with closing(Nodes(tmp_path, 4, range(3))) as nodes:
         keeper, hints = nodes[3], nodes[3].coordinator.hints
         keeper.coordinator.defaults.sloppy, hints.bytes_max, hints.window_ms = True, 1 << 30, 3_600_000
+        keeper.coordinator.defaults.sloppy_spread = True
         nodes.split([0, 1, 2], [3])
         for number in range(20):
             assert nodes.ask(3, "KV.CONSISTENCY WRITE ANY", f"SET k{number} v") == b"OK"

@@ -486,7 +486,7 @@ def test_who_freezes_again_and_again_is_waited_for_once(nodes):
 def test_hints_do_not_stand_for_whoever_has_to_hear_of_it(tmp_path):
     nodes = Nodes(tmp_path, 5, replicas=[0, 1, 2])
     for node in nodes:
-        node.coordinator.defaults.sloppy = True
+        node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_spread = True
         node.coordinator.hints.bytes_max = 1 << 30
     sharing(nodes, b"a", at=2)
     nodes.down(1)

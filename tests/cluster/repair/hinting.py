@@ -9,7 +9,7 @@ class Hinting(Nodes):
         options = Options(hint_window_ms=3_600_000, hint_bytes_max=hint_bytes_max)
         super().__init__(folder, count, range(copies), options=options, **rest)
         for node in self:
-            node.coordinator.defaults.sloppy = sloppy
+            node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_spread = sloppy
 
     def heal(self):
         """All nodes are back, and get their hints."""

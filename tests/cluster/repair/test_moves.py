@@ -303,7 +303,7 @@ def test_nothing_moves_while_others_stand_in_for_most_replicas(make):
     """They alone may have what was acknowledged since, and would be asked for it no more."""
     cluster = make(count=5, copies=3, partitions=4)
     for node in cluster.nodes:
-        node.coordinator.defaults.sloppy = True
+        node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_spread = True
     fill(cluster, 0, [0, 1, 2])
     cluster.stop(1)
     cluster.stop(2)

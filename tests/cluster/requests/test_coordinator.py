@@ -592,7 +592,7 @@ def test_a_replica_that_lives_is_heard_although_enough_stand_in(tmp_path):
     nodes.write(0, b"a", b"v")
     nodes.down(0, 1)
     for node in nodes:
-        node.coordinator.defaults.sloppy = True
+        node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_spread = True
         for member in (0, 1):
             node.coordinator.roster.set_gone(member, True)
     nodes.hold(2, 3)

@@ -53,7 +53,7 @@ def test_a_coordinator_tells_of_its_own_copy_before_that_counts(nodes):
 
 
 def test_a_write_may_take_effect_until_its_fallbacks_have_refused_it(nodes):
-    nodes[3].coordinator.defaults.sloppy = True
+    nodes[3].coordinator.defaults.sloppy = nodes[3].coordinator.defaults.sloppy_spread = True
     nodes.down(0, 1, 2)
     nodes.hold(4, 3)
     request = request_of(nodes[3], nodes.write(3, b"k", b"1", level=ANY))

@@ -64,7 +64,7 @@ def test_nobody_stands_in_for_the_only_replica_that_can_be_read(tmp_path):
     nodes.write(0, b"a", b"1")
     document = changed(nodes.document, assignments=(Assignment(2, FILLING, (0,), (0, 1)),))
     for node in nodes:
-        node.coordinator.defaults.sloppy = True
+        node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_spread = True
         node.whole.use_document(document)
     nodes.run()
     nodes.down(0)

@@ -35,7 +35,7 @@ def test_every_kind_of_answer(four):
 def test_who_wants_no_stand_ins_gets_none(tmp_path):
     nodes = Replicated(tmp_path, 5, [0, 1, 2])
     for node in nodes:
-        node.coordinator.defaults.sloppy = True
+        node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_spread = True
     client = nodes.clients[3]
     client.run("KV.CONSISTENCY", "SLOPPY", "no")
     client.run("SET", "k", "v")

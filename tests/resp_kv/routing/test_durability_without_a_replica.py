@@ -146,7 +146,7 @@ def test_a_write_in_the_hint_of_a_fallback_counts_once_it_is_handed_over(tmp_pat
         client, hints = nodes.clients[3], nodes[3].whole.hints
         hints.bytes_max, hints.window_ms = 1 << 20, 60_000
         for node in nodes:
-            node.coordinator.defaults.sloppy = True
+            node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_spread = True
         nodes.down(1, 2)
         assert nodes.ask(client, "SET a 1") == b"OK"
         hints.member_back = lambda member: None

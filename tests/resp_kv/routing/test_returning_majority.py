@@ -7,7 +7,7 @@ from tests.resp_kv.faulty import FaultyNodes
 
 def test_it_builds_on_the_entry_that_it_has_waited_for(tmp_path):
     with closing(FaultyNodes(tmp_path)) as nodes:
-        nodes[0].coordinator.defaults.sloppy = True
+        nodes[0].coordinator.defaults.sloppy = nodes[0].coordinator.defaults.sloppy_spread = True
         assert nodes.ask(0, "APPEND k a") == 1
         nodes.lose_frames(lambda frame: frame.kind == "a")
         nodes.begin(0, "APPEND k b")

@@ -23,7 +23,7 @@ def rows():
 
 def leave_fallbacks(nodes):
     for node in nodes:
-        node.coordinator.defaults.sloppy = True
+        node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_spread = True
     nodes.split([0, 3, 4], [1], [2])
 
 

@@ -134,7 +134,7 @@ def test_no_command_fails_while_a_node_with_an_empty_disk_is_refilled(nodes, emp
 def test_fallbacks_serve_an_increment_but_no_command_that_decides(tmp_path, through, deciding):
     with closing(FaultyNodes(tmp_path, 5, [0, 1, 2])) as five:
         for node in five:
-            node.coordinator.defaults.sloppy = True
+            node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_spread = True
             node.whole.hints.bytes_max, node.whole.hints.window_ms = 1 << 20, 60_000
         five.open_accounts()
         five.wait_ms(2500)                 # the leases of node 0 have ended

@@ -21,6 +21,7 @@ def start(tmp_path):
         for node in nodes:
             node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
             node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_whole = sloppy
+            node.coordinator.defaults.sloppy_spread = sloppy
             node.whole.hints.bytes_max, node.whole.hints.window_ms = 1 << 20, 60_000
         ask(nodes, 0, "QUORUM", "SET s old", "SET gone old", "SET n 10", "HSET h old 1", "RPUSH l old")
         for _ in range(10):

@@ -159,7 +159,7 @@ def test_a_reply_that_is_too_long_for_a_receipt_goes_without_one(nodes, monkeypa
 def test_a_pop_goes_without_a_receipt_if_only_its_coordinator_has_lost_the_majority(tmp_path):
     with closing(FaultyNodes(tmp_path, 5, (0, 1, 2))) as nodes:
         for node in nodes:
-            node.coordinator.defaults.sloppy = True
+            node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_spread = True
             node.whole.hints.bytes_max, node.whole.hints.window_ms = 1 << 20, 60_000
         nodes.ask(0, "RPUSH q a b")
         nodes.split([0, 3, 4], [1, 2, 3, 4])

@@ -297,6 +297,7 @@ def five(tmp_path):
         for node in made:
             node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
             node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_whole = True
+            node.coordinator.defaults.sloppy_spread = True
             node.whole.hints.bytes_max, node.whole.hints.window_ms = 1 << 20, 60_000
         yield made
 

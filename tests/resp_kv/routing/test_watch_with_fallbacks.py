@@ -12,7 +12,7 @@ from tests.resp_kv.faulty import FaultyNodes
 def test_a_client_that_watches_is_not_shown_an_old_value(tmp_path, write, read):
     with closing(FaultyNodes(tmp_path, 4, [0, 1, 2])) as nodes:
         for node in nodes:
-            node.coordinator.defaults.sloppy = True
+            node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_spread = True
         nodes.ask(0, write.format("old"))
         nodes.split([0, 1], [2, 3])
         nodes.ask(0, write.format("new"))

@@ -42,9 +42,9 @@ CHECKS = {
         {"write-consistency": "ONE"}, {"user-consistency": "app WRITE ONE"},
         {"user-consistency": "app READ ONE"}])), in_both_kinds({})),
     "`LOCAL` level": lambda: (across_centres(level="LOCAL_QUORUM"), across_centres()),
-    "sloppy-quorum no": lambda: (list(conditions.for_fallbacks(nodes(), FOUR)), [
-        *conditions.for_fallbacks(nodes(), THREE),
-        *conditions.for_fallbacks(nodes({"sloppy-quorum": "no"}), FOUR)]),
+    "fallbacks": lambda: (list(conditions.for_fallbacks(nodes({"sloppy-quorum": "always"}), FOUR)), [
+        *conditions.for_fallbacks(nodes({"sloppy-quorum": "always"}), THREE),
+        *conditions.for_fallbacks(nodes(), FOUR)]),
     "keep their power": lambda: (of_policy("no") and of_policy("everysec"), of_policy("always")),
     "the right time": lambda: (clocks(5000), clocks(5)),
 }

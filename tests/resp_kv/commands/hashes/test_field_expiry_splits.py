@@ -168,7 +168,7 @@ def test_a_conditional_hsetex_needs_a_majority_of_the_replicas(tmp_path):
     """As HSETNX does: two sides could both find the field missing."""
     nodes = Replicated(tmp_path, 5, [0, 1, 2])
     for node in nodes:
-        node.coordinator.defaults.sloppy = True
+        node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_spread = True
     nodes.down(1, 2)
     client = nodes.clients[0]
     assert str(client.run_patiently("HSETEX", "h", "FNX", "FIELDS", 1, "a", 1)) == NOT_MERGEABLE

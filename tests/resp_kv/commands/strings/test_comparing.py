@@ -53,7 +53,7 @@ def test_on_a_cluster(nodes):
 @pytest.mark.parametrize("line", ["SET k w IFEQ v", "SET k w IFNE x", "DELEX k IFEQ v", "DELIFEQ k v"])
 def test_fallbacks_do_not_decide_a_comparison(five, line):
     for node in five:
-        node.coordinator.defaults.sloppy = True
+        node.coordinator.defaults.sloppy = node.coordinator.defaults.sloppy_spread = True
     client = five.new_client(1)
     client.run("SET", "k", "v")
     five.lose(3)

@@ -1,4 +1,4 @@
-"""Fallbacks do not count for a majority in a whole database.
+"""Fallbacks do not count for a majority unless somebody has chosen that.
 
 Of five nodes, 0 to 2 are the replicas. Node 2 is cut off together with node 3, which could stand in.
 """
@@ -21,6 +21,8 @@ READS = ["GET k", "MGET k j", "EXISTS k", "TTL k", "LRANGE l 0 -1", "HGET h f", 
 
 
 class Five(FaultyNodes):
+    database = 1
+
     def __init__(self, folder, replicas=(0, 1, 2), dcs=None):
         super().__init__(folder, 5, replicas, dcs)
         for node in self:
@@ -37,11 +39,11 @@ class Five(FaultyNodes):
         return self
 
     def refuses(self, through, *commands):
-        reply = self.ask(through, "SELECT 1", *commands)
+        reply = self.ask(through, f"SELECT {self.database}", *commands)
         return isinstance(reply, ReplyError) and str(reply).startswith("NOQUORUM")
 
     def serves(self, through, *commands):
-        return not isinstance(self.ask(through, "SELECT 1", *commands), ReplyError)
+        return not isinstance(self.ask(through, f"SELECT {self.database}", *commands), ReplyError)
 
 
 @pytest.fixture
@@ -56,8 +58,10 @@ def check_refusals(five, *first, commands=(*WRITES, *DECIDING, *READS), through=
     assert all(node.whole.hints.is_empty() for node in five if node.number in through)
 
 
+@pytest.mark.parametrize("database", [0, 1], ids=["spread", "whole"])
 @pytest.mark.parametrize("level", ["QUORUM", "TWO", "LOCAL_QUORUM", "EACH_QUORUM"])
-def test_the_minority_refuses_every_command(five, level):
+def test_the_minority_refuses_every_command(five, level, database):
+    five.database = database
     check_refusals(five.cut_off(), f"KV.CONSISTENCY READ {level} WRITE {level}")
     assert five.ask(4, "SELECT 1", "INCR k") == 2
     five.repair()
@@ -100,19 +104,23 @@ def test_a_client_that_waits_in_the_minority_gets_no_job(five):
     assert b"one" not in waiting.output
 
 
-def test_a_node_with_other_settings_is_told_to_count_no_fallbacks(five):
-    five[2].coordinator.defaults.sloppy_whole = True
+@pytest.mark.parametrize("database", [0, 1], ids=["spread", "whole"])
+def test_a_node_with_other_settings_is_told_to_count_no_fallbacks(five, database):
+    five.database = database
+    five[2].coordinator.defaults.sloppy_spread = five[2].coordinator.defaults.sloppy_whole = True
     check_refusals(five.cut_off(), commands=[*WRITES, "GET k", "MGET k j"], through=[3])
 
 
 @pytest.mark.parametrize("through", MINORITY)
 @pytest.mark.parametrize("choice", ["KV.CONSISTENCY SLOPPY yes", "KV.CONSISTENCY READ ONE WRITE ONE",
-                                    "SELECT 0", "directive"])
-def test_the_minority_serves_whoever_has_chosen_that(five, through, choice):
+                                    "directive"])
+@pytest.mark.parametrize("database", [0, 1], ids=["spread", "whole"])
+def test_the_minority_serves_whoever_has_chosen_that(five, through, choice, database):
+    five.database = database
     if choice == "directive":
         choice = "PING"
         for node in five:
-            node.coordinator.defaults.sloppy_whole = True
+            setattr(node.coordinator.defaults, "sloppy_whole" if database else "sloppy_spread", True)
     five.cut_off()
     commands = ["GET k", "MGET k", "DBSIZE", "SCAN 0", "INCR k", "SET k 2", "MSET k 3", "BLPOP l 1", "DEL k"]
     assert [command for command in commands if not five.serves(through, choice, command)] == []
@@ -127,6 +135,8 @@ def test_a_connection_is_shown_what_applies_to_its_database(five):
         reply = five.ask(0, *first, "KV.CONSISTENCY")
         return reply[reply.index(b"SLOPPY") + 1]
 
+    assert shown() == shown("SELECT 1") == b"no"
+    five[0].coordinator.defaults.sloppy_spread = True
     assert shown() == b"yes" and shown("SELECT 1") == b"no"
     assert shown("SELECT 1", "KV.CONSISTENCY SLOPPY yes") == b"yes"
     assert shown("SELECT 1", "KV.CONSISTENCY WRITE ANY") == b"yes"
@@ -134,4 +144,6 @@ def test_a_connection_is_shown_what_applies_to_its_database(five):
 
 def test_the_minority_counts_a_whole_database_as_unserved(five):
     roster = five.cut_off()[2].coordinator.roster
+    assert roster.partitions_unserved() == 1
+    five[2].coordinator.defaults.sloppy_spread = True
     assert (roster.partitions_unserved(), roster.partitions_unserved([WHOLE])) == (0, 1)

@@ -11,9 +11,10 @@
 # kv-1.kv:26379 and kv-2.kv:26379, and the master name mymaster. Cluster clients start at resp-kv:6379 too, and
 # are then sent to port 7379 of each pod.
 #
-# Choose the mode before the first start. With cluster-standalone "no", as here, database 0 is spread over the pods,
-# so it grows with them. An application that is made for one Redis or for Sentinel then takes a database from 1 to 15.
-# With "yes" it may take database 0 too, but each database must fit on one pod, and cluster clients cannot connect.
+# Choose the mode before the first start. By default database 0 is spread over the pods, so it grows with them. An
+# application that is made for one Redis or for Sentinel then takes a database from 1 to 15. With the args
+# `--cluster-standalone, "yes"` it may take database 0 too, but each database must fit on one pod, and cluster
+# clients cannot connect.
 #
 # For the layouts of docs/layouts.md, make a copy of the StatefulSet for each data centre: kv-a with `--node-dc, a`
 # and `nodeSelector: {topology.kubernetes.io/zone: YOUR-ZONE}` in its pod's spec, and so on. Give each as many
@@ -136,12 +137,12 @@ spec:
           value: "600"
         args: [
           serve, --dir, /data, --bind, 0.0.0.0, --requirepass, $(REDISCLI_AUTH),
-          --cluster-enabled, "yes", --cluster-standalone, "no", --cluster-secret, $(CLUSTER_SECRET),
+          --cluster-enabled, "yes", --cluster-secret, $(CLUSTER_SECRET),
           --cluster-seeds, "kv-0.kv:16379 kv-1.kv:16379 kv-2.kv:16379",
           --cluster-client-port, "7379",
           --cluster-shared-users, "yes",         # a new pod takes the users and the password of the others
           --cluster-announce-ip, $(POD_IP), --cluster-announce-hostname, $(POD_NAME).kv,
-          --node-dc, dc1, --node-rack, $(MACHINE),
+          --node-rack, $(MACHINE),
           --node-server, $(MACHINE),             # copies of a key never share a machine
           --sentinel-port, "26379", --sentinel-read-port, "8379",
           --metrics-port, "9479", --metrics-bind, 0.0.0.0]

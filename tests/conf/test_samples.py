@@ -6,7 +6,9 @@ from pathlib import Path
 import pytest
 
 from resp_kv.config import loader
-from resp_kv.config.config import read
+from resp_kv.config.addresses import bus_port
+from resp_kv.config.config import Config, read
+from resp_kv.config.directives import DIRECTIVES
 
 ROOT = Path(__file__).parents[2]
 FILES = sorted((ROOT / "conf" / "sample-three-nodes").glob("*.conf"))
@@ -41,8 +43,7 @@ def test_what_must_be_the_same_is(configs, name):
 
 
 def test_each_is_one_of_the_seeds_and_announces_it(configs):
-    announced = [f"{config.get('cluster-announce-ip')}:{config.get('cluster-port')}"
-                 for config in configs]
+    announced = [f"{config.get('cluster-announce-ip')}:{bus_port(config.get)}" for config in configs]
     assert tuple(announced) == configs[0].get("cluster-seeds")
     for config in configs:
         assert config.get("cluster-announce-ip") in config.get("bind")
@@ -51,7 +52,7 @@ def test_each_is_one_of_the_seeds_and_announces_it(configs):
 
 
 def test_only_what_is_marked_differs():
-    """A line that is not the same in all three stands under a comment that ends in (differs)."""
+    """A line that is not the same in all three stands under a comment that says (differs)."""
     texts = [path.read_text().splitlines() for path in FILES]
     assert len({len(lines) for lines in texts}) == 1
     comment = ""
@@ -61,14 +62,21 @@ def test_only_what_is_marked_differs():
         elif not lines[0]:
             comment = ""
         elif len(set(lines)) > 1:
-            assert comment.endswith("(differs)"), f"line {number}: {lines[0]}"
+            assert "(differs)" in comment, f"line {number}: {lines[0]}"
 
 
 def test_the_walk_through_names_directives_that_exist():
     text = (ROOT / "docs" / "production.md").read_text()
     walk = text[text.index("## Other networks and machines"):].split("\n## ")[0]
-    named = {setting.name for path in [*FILES, ROOT / "conf/resp-kv.conf"]
-             for setting in loader.read_file(str(path))}
     table = re.findall(r"^\| `([a-z-]+)`", walk, re.MULTILINE)
     assert len(table) > 5
-    assert set(table) <= named
+    assert set(table) <= DIRECTIVES.keys()
+
+
+@pytest.mark.parametrize("path", sorted(ROOT.glob("conf/**/*.conf")), ids=lambda path: path.name)
+def test_a_default_is_only_a_comment(path):
+    """A copy of the file would keep that value when a release changes the default."""
+    defaults = Config()
+    stated = {setting.name for setting in loader.read_file(str(path))
+              if DIRECTIVES[setting.name].kind.parse(setting.words, {}) == defaults.get(setting.name)}
+    assert stated <= {"sloppy-quorum"}

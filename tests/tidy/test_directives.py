@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from resp_kv.config import directives, loader, needs
-from resp_kv.config.config import Config, read
+from resp_kv.config.config import Config
 from resp_kv.config.directives import DIRECTIVES
 from resp_kv.config.kinds import Kind
 
@@ -14,19 +14,21 @@ ROOT = Path(__file__).parents[2]
 DEFAULT_FILE = ROOT / "conf" / "resp-kv.conf"
 
 
-def test_the_default_file_has_every_directive_and_no_other():
-    named = {setting.name for setting in loader.read_file(str(DEFAULT_FILE))}
-    assert sorted(named) == sorted(DIRECTIVES)
+def uncommented():
+    """Return the lines of the default file, without the `#` before its directives."""
+    return re.sub(rf"(?m)^# (?=({'|'.join(DIRECTIVES)}) )", "", DEFAULT_FILE.read_text()).splitlines()
 
 
-def test_the_default_file_changes_nothing():
-    assert read([str(DEFAULT_FILE)]).match("*") == Config().match("*")
+def test_the_default_file_has_every_directive_with_its_default():
+    settings = list(loader.parse(uncommented(), "file"))
+    assert sorted({setting.name for setting in settings}) == sorted(DIRECTIVES)
+    assert Config(settings).match("*") == Config().match("*")
 
 
 def test_live_directives_are_marked():
     """`[live]` ends the comment above each directive that CONFIG SET may change."""
     live, comment = set(), ""
-    for line in DEFAULT_FILE.read_text().splitlines():
+    for line in uncommented():
         if line.startswith("#"):
             comment += line
         elif not line:

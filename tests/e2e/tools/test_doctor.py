@@ -98,7 +98,8 @@ def test_the_sample_files(tmp_path, monkeypatch):
             folder.mkdir()
             (folder / "conf").write_text(text.replace("10.0.0.", "127.0.0."))
             node = ConfiguredNode(folder, "--bind", host, "--logfile", "", "--requirepass", "word",
-                                "--cluster-secret", SECRET, "--cluster-partitions", "8", host=host)
+                                "--cluster-secret", SECRET, "--cluster-partitions", "8",
+                                "--cluster-port", str(ports["16379"]), host=host)
             node.port = ports["6379"]
             running.enter_context(node)
         eventually(lambda: run("status", "--at", f"127.0.0.1:{node.port}")[0] == 0)

@@ -15,7 +15,6 @@ from cluster.commits.leader cimport COMMITTED, DEPOSED, UNKNOWN, Entry, Leader, 
 from cluster.commits.log cimport group_of
 from cluster.commits.logs cimport CommitLogs
 from cluster.commits.lookahead cimport DEPTHS, prefetch_log
-from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, unit_of
 from cluster.quorum.plan cimport Plan
 from cluster.storage.replica cimport slot_of
 from cluster.versions.version cimport Version
@@ -55,12 +54,7 @@ cdef class SpanningExecution(LoggedExecution):
         return True
 
     cdef bint still_leads(self, Py_ssize_t size) except -1:
-        """A script may have selected a whole database. What is staged there can fail while its own entry
-        commits, so it must run without the other logs."""
         cdef Entry entry
-        for key in self.view.reads.read_staged or ():
-            if unit_of(key) >= SLOTS and key[DATABASE_AT] != RECEIPTS:
-                return False
         for entry in self.entries.values():
             if not entry.leader.accepts(entry.head.term, size):
                 return False

@@ -9,7 +9,7 @@
     SORT            as KEYS; its patterns may read other keys
     BLOCKING        as KEYS, again and again until it finds something
     VERSIONED       as KEYS, with the levels that its own arguments name
-    TWO_DATABASES   as KEYS, or in steps if one of the two databases is whole
+    TWO_DATABASES   as KEYS; if one of the two is whole, COPY runs at its destination and MOVE is refused
     MIGRATE         at the client's node, which reads and deletes each key at its leader
     MULTI WATCH EXEC    a transaction runs at the leader of its keys
     SCAN            at the leader of a whole database, else at all nodes

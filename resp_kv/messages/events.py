@@ -9,12 +9,7 @@ Each event goes to two channels, of which notify-keyspace-events chooses:
 Source: Redis's documentation of keyspace notifications.
 """
 
-from contextlib import contextmanager
-
 from resp_kv.messages.channels import KEY_EVENT_KIND
-
-# The events of the commands that carry out a MOVE in steps, and what Redis has in their place.
-OF_MOVE = {"copy_to": "move_to", "del": "move_from", "keymiss": None}
 
 
 class Events:
@@ -22,7 +17,6 @@ class Events:
 
     def __init__(self, publish, chosen=""):
         self.publish, self.chosen = publish, chosen
-        self.renamed = {}
 
     @property
     def wanted(self):
@@ -30,22 +24,13 @@ class Events:
         return bool(self.chosen) and ("K" in self.chosen or "E" in self.chosen)
 
     def notify(self, letter, event, db, key, publish=None):
-        event = self.renamed.get(event, event)
-        if letter not in self.chosen or event is None:
+        if letter not in self.chosen:
             return
         event, publish = event.encode(), publish or self.publish
         if "K" in self.chosen:
             publish(b"__keyspace@%d__:%b" % (db, key), event, db, key)
         if "E" in self.chosen:
             publish(b"__keyevent@%d__:%b" % (db, event), key, db, key)
-
-    @contextmanager
-    def as_step_of_move(self):
-        self.renamed = OF_MOVE
-        try:
-            yield
-        finally:
-            self.renamed = {}
 
     def channels_of(self, letter, event, db, key):
         channels = []

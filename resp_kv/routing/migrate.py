@@ -5,11 +5,15 @@ read and removed by its coordinator. So the keys may be of any slots.
 from cluster.errors import StoreError
 from cluster.quorum.failure import partly_done
 from resp_kv.commands.keys.migration import Migration, Parcel, value_of
+from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError
 from resp_kv.node.host import Token
 from resp_kv.resp.encoding import elements_of, encoded_reply
-from resp_kv.routing.move import CHANGED, deletion, read_dot, transaction
+from resp_kv.routing.execute.job import Job
+from resp_kv.routing.execute.watching import watch_copied
 from resp_kv.routing.scatter import ScatterGather
+
+CHANGED = frozenset((b"*-1\r\n", b"_\r\n"))
 
 
 class ClusterMigration:
@@ -68,3 +72,36 @@ def parcel_in(key, dot, reply):
         raise CommandError(dumped[1:-2].decode(errors="replace"))
     life_ms = int(life[1:])
     return Parcel(key, dot, dumped.partition(b"\r\n")[2][:-2] or None, 0 if life_ms < 0 else max(1, life_ms))
+
+
+class DotRead(Job):
+    """Reads what `watch_copied` notes of a key, from a quorum: `dot`."""
+
+    dot = None
+
+    def run_for(self, context, view):
+        view.overlay.passes_marks = True   # it cannot wait here; a key that was held counts as changed
+        self.dot = watch_copied(context, self.db, self.args[1])
+
+
+def read_dot(router, job, key, then):
+    """Read the dot of a key in the database of a job: `then(dot, error)`."""
+    read = DotRead(row_of([b"watch"]), [b"WATCH", key], job.db, job.resp, job.home, job.levels)
+    read.shows_any = True                  # the transaction that follows compares the dot in the log
+    router.run_unlocked(read, lambda _, error: then(read.dot, error))
+
+
+def transaction(job, *commands):
+    """A Job of the same client."""
+    made = job.like(commands[0])
+    made.row, made.queued = None, [(row_of(words), words) for words in commands]
+    made.is_transaction = True
+    return made
+
+
+def deletion(job, key, dot):
+    """The Job that deletes a key if it still has this dot; else its reply is one of CHANGED. It looks at the
+    record first, so that it deletes just that version: a blind DEL is stamped again past a newer one."""
+    made = transaction(job, [b"OBJECT", b"IDLETIME", key], [b"DEL", key])
+    made.watched = {(job.db, key): dot}
+    return made

@@ -30,6 +30,7 @@ from cluster.placement.databases import is_whole, whole_in
 from cluster.placement.keys import slot_of
 from cluster.quorum.levels import BadLevel
 from resp_kv.advice import CROSS_SLOT, WITHOUT_MULTI, cross_slot_remedies
+from resp_kv.commands.keys.apart import MOVE_REFUSED
 from resp_kv.commands.scattering import check_before_scattering
 from resp_kv.commands.scripts.scripts import scripts_of
 from resp_kv.commands.scripts.shelf import shelf_of
@@ -46,7 +47,6 @@ from resp_kv.routing.execute.flush_visits import FlushLog
 from resp_kv.routing.execute.plain_writes import PlainWriteLog
 from resp_kv.routing.flush import start_flush
 from resp_kv.routing.migrate import ClusterMigration
-from resp_kv.routing.move import CrossDatabaseMove
 from resp_kv.routing.pipeline.large_commands import LargeCommands
 from resp_kv.routing.pipeline.reply_queue import HERE, LOCAL, STARTED, WAIT
 from resp_kv.routing.redirects import Redirects
@@ -166,6 +166,8 @@ class Router:
         if row.demand is not None:
             self.check_levels(job, stored[0])
         crosses = is_crossing(row, stored)
+        if crosses and row.name == "move":
+            raise CommandError(MOVE_REFUSED)
         if not crosses and not are_together(stored):
             return self.start_scattered(client, job, stored)
         job.stored = locked_by(row, stored)
@@ -182,9 +184,7 @@ class Router:
         if row.demand is not None:
             pipeline.note_words(row.demand(args).timeout_ms is not None)
         resolve = (<object>pending).resolve
-        if crosses and row.name == "move":
-            CrossDatabaseMove(self, job, resolve).copy()
-        elif job.anywhere and not job.is_serial():
+        if job.anywhere and not job.is_serial():
             CausalWrite(self, job, resolve).start()
         else:
             self.run(job, partial(note_watched, job, resolve) if row.route == WATCH else resolve)

@@ -4,7 +4,7 @@
     LEADER        those with keys, and those that scan, flush or run a      first, as one Job, which also
                   script in the whole database of these keys                checks the watched keys
     CLIENT_NODE   those about the client or its node: CLIENT, CONFIG, ...   afterwards, in their order, and
-    ELSEWHERE     scans, flushes and keyless scripts of other databases,    only if that Job has run
+    ELSEWHERE     scans and flushes of other databases,                     only if that Job has run
                   and a plain client's scans of a spread database
     AHEAD         such a scan before writes (scan/in_transactions.py)       just before that Job
 
@@ -44,7 +44,12 @@ from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of, encoded_reply
 from resp_kv.resp.values import NO_REPLY, Encoded
-from resp_kv.routing.across.admission import check_commands, check_keys, check_size
+from resp_kv.routing.across.admission import (
+    OF_TWO_DATABASES,
+    check_commands,
+    check_keys,
+    check_size,
+)
 from resp_kv.routing.across.division import Divided
 from resp_kv.routing.execute.command_keys import may_go_without_keys
 from resp_kv.routing.execute.job import Job
@@ -151,6 +156,8 @@ class SplitTransaction:
             return self.place_of_flush(step)
         if step.stored and not is_keyless(step):
             return Place.LEADER
+        if step.stored and step.row.route == Route.SCRIPT and self.databases - {step.db}:
+            raise CommandError(OF_TWO_DATABASES)
         if step.stored or step.row.route == Route.SCAN:
             return Place.LEADER if step.db in self.databases else Place.ELSEWHERE
         if self.stored and step.row.name != "select" and may_go_without_keys(step.row):

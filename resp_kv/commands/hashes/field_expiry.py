@@ -80,7 +80,7 @@ def hpurge(client: Any, args: list[bytes]) -> int:
         return purge_fields(client, key)
     before = written_dot(client.keyspace, key)
     next_ms = purge_fields(client, key)
-    # MOVE and MIGRATE must not take a purge for a change: their copy loses the same fields by itself.
+    # MIGRATE must not take a purge for a change: its copy loses the same fields by itself.
     if (after := written_dot(client.keyspace, key)) != before:
         client.node.purged_hashes.note((client.db, key), before, after)
     return next_ms

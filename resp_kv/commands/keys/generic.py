@@ -7,6 +7,7 @@ from functools import partial
 
 from resp_kv.commands import parsing
 from resp_kv.commands.keys import key_bodies
+from resp_kv.commands.keys.apart import MOVE_REFUSED, SCRIPT_REFUSED, check_together
 from resp_kv.commands.table import PER_RECORD, arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import OK
@@ -87,6 +88,8 @@ def copy(client, args):
     options = CopyOptions(client, args[3:])
     if source == target and options.database == client.db:
         raise CommandError(SAME_OBJECT)
+    if not client.may_wait:
+        check_together(client, options.database, SCRIPT_REFUSED)
     record = client.keyspace.record(source)
     if record is None:
         return 0
@@ -144,6 +147,7 @@ def move(client, args):
     index = parsing.database_index(client, args[2])
     if index == client.db:
         raise CommandError(SAME_OBJECT)
+    check_together(client, index, MOVE_REFUSED)
     record = client.keyspace.record(args[1])
     target = client.node.keyspaces[index]
     if record is None or target.exists(args[1]):

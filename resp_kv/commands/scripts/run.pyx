@@ -28,6 +28,7 @@ from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.users.rights cimport allowed
 
 from resp_kv.commands import read_port
+from resp_kv.commands.keys.apart import SCRIPT_REFUSED, check_together
 from resp_kv.commands.permission import check_in_script
 from resp_kv.commands.portions import run_to_end
 from resp_kv.commands.table import row_of
@@ -67,6 +68,7 @@ cdef class ScriptClient(Call):
         return otherwise
 
     cpdef select(self, index):
+        check_together(self, index, SCRIPT_REFUSED)
         self.db, self.keyspace = index, self.node.keyspaces[index]
 
 

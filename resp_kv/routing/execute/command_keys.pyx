@@ -51,7 +51,7 @@ cpdef bint are_together(stored) except -1:
 
 
 cpdef bint is_crossing(Command row, list stored) except -1:
-    """Whether it goes from one database to another that lies elsewhere, one of them whole: move.py."""
+    """Whether it goes from one database to another that lies elsewhere, one of them whole."""
     return row.route == TWO_DATABASES and not are_together(stored) and any(map(is_in_whole, stored))
 
 

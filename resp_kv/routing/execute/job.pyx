@@ -14,7 +14,7 @@ from posix.strings cimport strcasecmp
 from resp_kv.commands.hot_keys.counter cimport KeyCounter
 from resp_kv.commands.messages.report cimport begin_report
 from resp_kv.commands.row cimport (
-    BLIND, BY_SHA, CONDITIONAL, DECIDES, FLUSH, ONE_KEY, SCRIPT, SORT, TWO_DATABASES, VERSIONED, WATCH)
+    BLIND, BY_SHA, CONDITIONAL, DECIDES, FLUSH, ONE_KEY, SCRIPT, SORT, VERSIONED, WATCH)
 from resp_kv.resp.encoding cimport write_command
 from resp_kv.resp.numbers cimport write_number
 from resp_kv.routing.access cimport OVERWRITES, READS_KEY, READS_KEYS, READS_VERSIONS, UPDATES
@@ -34,7 +34,7 @@ from resp_kv.errors import CommandError, ScriptKilled
 from resp_kv.messages.events import misses_among
 from resp_kv.resp.sizes import is_short
 from resp_kv.resp.values import NO_REPLY, NULL_ARRAY, OK
-from resp_kv.routing.execute.watching import are_unchanged, dot_words, is_of_move, watch, watch_copied
+from resp_kv.routing.execute.watching import are_unchanged, dot_words, watch
 
 cdef int SERIAL = levels.SERIAL
 log = logging.getLogger(__name__)
@@ -283,9 +283,6 @@ cdef class Job:
 
     cpdef object run_for(self, CommandContext context, view):
         if self.queued is not None:
-            if context.traffic.observed and is_of_move(self.watched):
-                with context.real.observers.events.as_step_of_move():
-                    return self.run_transaction(context)
             return self.run_transaction(context)
         if self.row.route == WATCH:        # the node of its client notes the dots
             context.keyspace.need(self.args[1:])
@@ -294,8 +291,6 @@ cdef class Job:
             if self.watched and not are_unchanged(context, self.watched):
                 return NULL_ARRAY
             return [watch(context, key) for key in self.args[1:]]
-        if self.row.route == TWO_DATABASES and len(self.stored) == 1 and self.row.name == "move":
-            return copy_for_move(context, self.args[1], self.args[2])
         if self.row.name in OF_ALL_KEYS and has_many_keys(context.keyspace):
             return NULL_ARRAY              # too many for one run: see scan/ordered.py
         try:
@@ -414,12 +409,3 @@ cdef bytes user_to_send(Job job):
 
 cdef int database_after(Command row, args, int db, keyspaces) except -1:
     return db if row.first_key or row.movable_keys else selected(row, args, db, len(keyspaces))
-
-
-cdef object copy_for_move(CommandContext context, bytes key, bytes target):
-    """Run the step of a MOVE that needs only the new key's lock (move.py). Return 0, or the dots of the
-    version that was copied and of the copy."""
-    with context.real.observers.events.as_step_of_move():
-        if not context.run(context.real.commands[b"copy"], [b"COPY", key, key, b"DB", target]):
-            return 0
-    return [b" ".join(dot_words(watch_copied(context, db, key))) for db in (context.db, int(target))]

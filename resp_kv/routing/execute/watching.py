@@ -6,9 +6,8 @@
 A renewal is a WATCH that carries what was seen before, as a transaction does. If a key may have changed since
 then, it is answered like a transaction that does not run.
 
-MOVE and MIGRATE watch the key that they have *copied*. That watch outlasts the expiry of the key and of its
-fields, since the copy expires alike. The original of a MOVE is watched as *moved*, so that its deletion has
-the event of a MOVE.
+MIGRATE watches the key that it has *copied*. That watch outlasts the expiry of the key and of its fields,
+since the copy expires alike. Release 0.6.0 says *moved* for the same in its MOVE.
 """
 
 from typing import Any, NamedTuple
@@ -31,10 +30,6 @@ class Copied(NamedTuple):
     hlc: int
     actor: int
     annotation: int
-
-
-class Moved(Copied):
-    """The same of the original of a MOVE."""
 
 
 Seen = Dot | Missing | Copied | None
@@ -63,10 +58,6 @@ def seen_below(coordinator: Any, stored: bytes) -> int:
 def are_unchanged(context: Any, watched: dict[Place, Any]) -> bool:
     """Return whether it is certain that no watched key has changed. Raises NeedsDisk."""
     return all(holds(context, place, seen) for place, seen in watched.items())
-
-
-def is_of_move(watched: dict[Place, Any]) -> bool:
-    return any(isinstance(seen, Moved) for seen in watched.values())
 
 
 def holds(context: Any, place: Place, seen: Seen) -> bool:
@@ -133,7 +124,7 @@ def seen_in(reply: bytes, db: int, keys: list[bytes]) -> dict[Place, Any]:
 
 def dot_words(seen: Seen) -> list[bytes]:
     if isinstance(seen, Copied):
-        return [MOVED if isinstance(seen, Moved) else COPIED, *(b"%d" % number for number in seen)]
+        return [COPIED, *(b"%d" % number for number in seen)]
     if isinstance(seen, Missing):
         return [MISSING, b"%d" % seen.since_hlc, *dot_words(seen.dot)]
     return [NOTHING] if seen is None else [b"%d" % number for number in seen]
@@ -143,7 +134,7 @@ def dot_of(words: list[bytes]) -> Seen:
     """The reverse of `dot_words`. Raises ValueError and IndexError."""
     if words[0] in (COPIED, MOVED):
         hlc, actor, annotation = map(int, words[1:])
-        return (Moved if words[0] == MOVED else Copied)(hlc, actor, annotation)
+        return Copied(hlc, actor, annotation)
     if words[0] == MISSING:
         return Missing(plain_dot_of(words[2:]), int(words[1]))
     return plain_dot_of(words)

@@ -119,7 +119,9 @@ class Comparison:
             for server in self.servers:
                 server.go_cold()
             return None
-        step = [type(words)(map(self.fetched, words)) for words in step]
+        step = [type(words)(map(self.fetched, words)) for words in step if not is_move(words)]
+        if not step:
+            return None
         links = [server.link_for(step) for server in self.servers]
         answers = self.answers_to(step, links)
         self.counts["commands"] += len(step)
@@ -314,3 +316,8 @@ def paired(step, replies):
             yield words, reply
         if reply == b"+QUEUED\r\n":
             queued.append(words)
+
+
+def is_move(words):
+    """Return whether a MOVE names a database. A cluster refuses that, which would end most episodes early."""
+    return words[0].upper() == b"MOVE" and len(words) == 3 and words[2] in DATABASES

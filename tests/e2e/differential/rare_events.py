@@ -43,7 +43,7 @@ def commands_of(line):
 
 
 def between_databases():
-    return [commands_of("SET a 1; MOVE a 2; MOVE a 2"), commands_of("SET b 1; COPY b b DB 2; COPY c c DB 2")]
+    return [commands_of("SET b 1; COPY b b DB 2; COPY c c DB 2")]
 
 
 def expiries():

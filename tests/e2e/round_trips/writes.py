@@ -24,7 +24,8 @@ EXCUSED = {
     "kv.hpurge": b":",                     # it frees only fields that have expired, which no command shows
     "kv.evict": b":",                      # it needs the stamp of a version; tests/e2e/eviction/ has those
 }
-EXCUSED_ON_CLUSTERS = {"swapdb": b"-ERR SWAPDB is not allowed in cluster mode"}
+EXCUSED_ON_CLUSTERS = {"swapdb": b"-ERR SWAPDB is not allowed in cluster mode",
+                       "move": b"-ERR MOVE is not allowed in cluster mode"}
 
 
 class Writer:

@@ -87,12 +87,12 @@ def errors_in(reply):
 
 def is_possible(example, form, kind):
     """A transaction or a script of a spread database has one slot, so it can neither list nor flush. No
-    script may flush, neither may migrate, and in a whole database both stay in that one."""
+    script may flush, neither may migrate, and no key moves out of a whole database."""
     row, is_script = example.row, form.__name__.startswith(("EVAL", "FCALL"))
     is_nested = is_script or form.__name__ == "in_multi"
     if (row.route == Route.FLUSH and is_script) or (row.route == Route.MIGRATE and is_nested):
         return False
-    if is_nested and kind == "whole" and row.name == "move":
+    if kind == "whole" and row.name == "move":
         return False
     return not (is_nested and kind == "spread" and row.route in (Route.SCAN, Route.FLUSH))
 
@@ -101,7 +101,7 @@ def trials_of(example, forms, kind, others, turn):
     """Return a trial for each form that the example can take, or with a `turn` for one of them."""
     trials = [Trial(example, form, others) for form in forms if is_possible(example, form, kind)]
     trials = [trial for trial in trials if trial.form is not None]
-    return trials if turn is None else [trials[(turn + EXAMPLES.index(example)) % len(trials)]]
+    return trials if turn is None or not trials else [trials[(turn + EXAMPLES.index(example)) % len(trials)]]
 
 
 def prepared(nodes, kind, examples, forms, turn=None):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from resp_kv.routing.move import deletion
+from resp_kv.routing.migrate import deletion
 from tests.resp_kv.replicated import nodes
 
 __all__ = ["nodes"]

@@ -87,8 +87,7 @@ def test_watch_answers_only_when_a_majority_has_the_version(nodes):
     assert nodes.ask(watching.client, "MULTI", "INCR x", "EXEC") == [101]
 
 
-@pytest.mark.parametrize("command", ["COPY r r DB 0", "MOVE r 0"])
-def test_a_large_list_goes_to_another_database_whole_while_a_write_of_it_is_staged(nodes, command):
+def test_a_large_list_goes_to_another_database_whole_while_a_write_of_it_is_staged(nodes):
     old, new = (" ".join(f"{prefix}{number}" for number in range(100)) for prefix in "on")
     nodes.ask(0, "SELECT 1", f"RPUSH r {old}")
     for _ in range(30):
@@ -96,7 +95,7 @@ def test_a_large_list_goes_to_another_database_whole_while_a_write_of_it_is_stag
         nodes.wait_ms(STEP_MS)
     nodes.lose_frames(lambda frame: frame.source == 0 and frame.kind == "a")
     nodes.begin(0, "SELECT 1", "MULTI", "DEL r", f"RPUSH r {new}", "EXEC")
-    copying = nodes.begin(0, "SELECT 1", command)
+    copying = nodes.begin(0, "SELECT 1", "COPY r r DB 0")
     nodes.wait_ms(150)
     nodes.lose_frames()
     nodes.deliver_late(nodes.lost)

@@ -106,9 +106,11 @@ def test_keyless_commands_may_use_other_databases(nodes, number):
     client = nodes.clients[number]
     client.pipeline("SELECT 2", "MSET x 1 y 2", "SELECT 1")
     script = ["EVAL", "return redis.call('GET', 'y')", "0"]
-    replies = executed(client, "SET a 1", "SELECT 2", "DBSIZE", script,
+    assert str(executed(client, "INCR a", "SELECT 2", script)).startswith("CROSSSLOT")
+    assert client.run("EXISTS", "a") == 0
+    replies = executed(client, "SET a 1", "SELECT 2", "DBSIZE",
                        "FLUSHDB", "DBSIZE", "SELECT 1", "DBSIZE", "INCR a", "SELECT 0", "FLUSHDB", "DBSIZE")
-    assert replies == [b"OK", b"OK", 2, b"2", b"OK", 0, b"OK", 1, 2, b"OK", b"OK", 0]
+    assert replies == [b"OK", b"OK", 2, b"OK", 0, b"OK", 1, 2, b"OK", b"OK", 0]
     assert client.connection.db == 0
     assert str(executed(client, "SELECT 1", "GET a", "SELECT 2", "GET a", "INFO")).startswith("CROSSSLOT")
 

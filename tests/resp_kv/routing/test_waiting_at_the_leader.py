@@ -159,7 +159,7 @@ def test_the_pops_of_busy_workers_share_entries(nodes):
 
 
 @pytest.mark.parametrize("fill", [
-    ("RPUSH p a", "RENAME p q"), ("RPUSH p a", "COPY p q"), ("SELECT 0", "RPUSH q a", "MOVE q 1"),
+    ("RPUSH p a", "RENAME p q"), ("RPUSH p a", "COPY p q"), ("SELECT 0", "RPUSH q a", "COPY q q DB 1"),
     ("KV.CONSISTENCY WRITE ONE", "RPUSH q a"), ("SET q text", "FLUSHDB", "RPUSH q a")])
 def test_whatever_fills_the_key_wakes(nodes, fill):
     worker = block(nodes, 1, "BLPOP q 0")

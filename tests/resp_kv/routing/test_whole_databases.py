@@ -164,30 +164,23 @@ def in_database(client, database, *words):
 
 
 @pytest.mark.parametrize(("source", "target"), [(1, 2), (2, 1), (0, 1), (1, 0), (3, 8), (0, 8)])
-def test_move_and_copy(nodes, source, target):
+def test_copy(nodes, source, target):
     client, other = nodes.clients[0], nodes.clients[2]
     in_database(client, source, "SET", "a", "1")
     assert client.run("EXPIRE", "a", "100") == 1 and client.run("RPUSH", "l", "x", "y") == 2
-    assert client.run("MOVE", "a", target) == 1 and client.run("MOVE", "a", target) == 0
+    assert client.run("COPY", "a", "a", "DB", target) == client.run("DEL", "a") == 1
     assert client.run("COPY", "l", "l", "DB", target) == 1 and client.run("COPY", "l", "l", "DB", target) == 0
     assert client.run("COPY", "l", "l", "DB", target, "REPLACE") == 1
     assert client.pipeline("EXISTS a", "EXISTS l") == [0, 1]
     assert in_database(other, target, "GET", "a") == b"1"
     assert other.pipeline("TTL a", "LRANGE l 0 -1") == [100, [b"x", b"y"]]
-    in_database(client, source, "SET", "a", "2")
-    assert client.run("MOVE", "a", target) == 0 and client.run("GET", "a") == b"2"
 
 
-def test_a_key_that_changes_while_it_is_moved_goes_as_it_is_then(nodes):
-    client, other = nodes.clients[0], nodes.new_client(0)
-    client.run("SET", "a", "1")
-    in_database(other, 1, "KV.CONSISTENCY", "WRITE", "ONE")        # its SET does not wait for the log
-    nodes.hold(0, 1)
-    client.send("MOVE", "a", "2")
-    other.send("SET", "a", "2")
-    nodes.let_go()
-    assert b":1" in client.output()
-    assert client.run("GET", "a") is None and in_database(client, 2, "GET", "a") == b"2"
+def test_a_key_moves_between_spread_databases(nodes):
+    client = nodes.clients[1]
+    in_database(client, 0, "SET", "a", "1")
+    assert client.pipeline("MOVE a 8", "MOVE a 8", "SET a 2", "MOVE a 8", "GET a") == [1, 0, b"OK", 0, b"2"]
+    assert in_database(nodes.clients[2], 8, "GET", "a") == b"1"
 
 
 def test_one_database_is_flushed(nodes):

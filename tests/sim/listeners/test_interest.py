@@ -176,7 +176,9 @@ def test_each_way_to_read_registers_first_and_is_told_once(database):
 
 
 @pytest.mark.parametrize("database", [0, 1])
-def test_a_script_that_selects_another_database_leaves_no_stale_copy(database):
+def test_a_script_that_selects_another_database_leaves_no_stale_copy(monkeypatch, database):
+    """Only a leader of release 0.6.0 lets it leave its partition."""
+    monkeypatch.setattr("resp_kv.commands.scripts.run.check_together", lambda *_: None)
     script = "EVAL", f"redis.call('SELECT', {database}) return redis.call('GET', 'k')", 1, "k"
     with simulated("aaaaa", replication=3, partitions=16) as cluster:
         node, other = outsiders(cluster, database)

@@ -3,7 +3,7 @@
 import pytest
 
 from resp_kv.routing.across.parts import Step
-from resp_kv.routing.move import read_dot
+from resp_kv.routing.migrate import read_dot
 from tests.resp_kv.routing.across.five_nodes import begin, five_nodes, multi, stop_before
 
 pytestmark = pytest.mark.usefixtures("marked_reads")
@@ -152,21 +152,20 @@ def test_workers_keep_up_with_a_queue_that_is_nearly_always_held(cluster, keys):
 
 
 @pytest.mark.parametrize("size", [1, 100])
-@pytest.mark.parametrize("command", ["MOVE a 1", "COPY a a DB 1"])
-def test_a_held_key_goes_to_another_database_with_its_deadline(cluster, command, size):
+def test_a_held_key_goes_to_another_database_with_its_deadline(cluster, size):
     spread, whole = cluster.connect(0), cluster.connect(0, database=1)
     spread.pipeline(["RPUSH", "a", *range(size)], ["EXPIRE", "a", 100])
     held = Held(cluster, "RPUSH a x")
-    moved = send(cluster, 3, command)
+    moved = send(cluster, 3, "COPY a a DB 1")
     assert not moved
     held.commit()
     cluster.wait_until(lambda: moved)
     assert moved == [1] and whole.call("LLEN", "a") == size + 1 and 90 < whole.call("TTL", "a") <= 100
 
 
-def test_a_move_waits_for_its_destination(cluster):
+def test_a_copy_waits_for_its_destination(cluster):
     held = Held(cluster, "SET a mine")
-    moved = send(cluster, 3, "SELECT 1", "SET a other", "MOVE a 0")
+    moved = send(cluster, 3, "SELECT 1", "SET a other", "COPY a a DB 0")
     held.commit()
     assert moved == [0] and cluster.connect(0).call("GET", "a") == b"mine"
 

@@ -11,7 +11,7 @@ from tests.e2e.round_trips.drawing import RUNNERS, Calls
 from tests.e2e.two_servers import Link
 from tests.sim.costs.cluster import Client
 
-# MIGRATE needs a second server. It reads and deletes as MOVE does.
+# MIGRATE needs a second server.
 KEYED = sorted((row for row in every_row(ROWS) if (row.first_key or row.movable_keys)
                 and row.name != "migrate"), key=lambda row: row.name)
 SIZES = {"small": (3, 20), "missing": None, "large": (68, 17_000)}     # items, and bytes of a string

@@ -7,6 +7,7 @@ single node they return at once.
 from collections.abc import Generator
 from typing import Any
 
+from resp_kv.commands.library_quorum import changes_libraries, confirmed_replies
 from resp_kv.commands.other_processes import CHANGING, confirm_processes, confirm_queued, kept_open
 from resp_kv.config.directives import DIRECTIVES
 from resp_kv.errors import CommandError
@@ -93,6 +94,8 @@ def begins_to_listen(node: Any, queued: list[tuple[Any, list[bytes]]]) -> bool:
 
 def concerns_others(node: Any, queued: list[tuple[Any, list[bytes]]]) -> bool:
     """Return whether EXEC has to call `confirm_transaction`."""
+    if changes_libraries(node, queued):
+        return True
     return changes_shared_users(node, queued) or begins_to_listen(node, queued) or (
         node.host.processes is not None and any(row.name in CHANGING for row, _ in queued))
 
@@ -108,6 +111,7 @@ def confirm_transaction(client: Any, queued: list[tuple[Any, list[bytes]]],
             yield from confirm_users(client, saved=not SAVING_USERS.isdisjoint(changes.values()))
     except CommandError as error:
         replies = [error if at in changes else reply for at, reply in enumerate(replies)]
+    replies = yield from confirmed_replies(client, queued, replies)
     if begins_to_listen(client.node, queued):
         confirm_when_propagated(client)
     if client.node.host.processes is None:

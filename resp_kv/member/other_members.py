@@ -1,10 +1,13 @@
 """The OtherNodes of a cluster's member. node/other_nodes.py has the contract of each method."""
 
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from cluster.timing.timers import Timer
 from resp_kv.commands.other_nodes import propagate
+from resp_kv.commands.portions import UNTIL_WOKEN
+from resp_kv.member.peer_calls import Call
 from resp_kv.member.users.sharing import UserSharing
 from resp_kv.messages.arrivals import Frame
 from resp_kv.messages.channels import CACHED_KIND
@@ -69,6 +72,13 @@ class OtherMembers(OtherNodes):
     def propagate(self, client: Any) -> Generator[int, None, None]:
         self.relay.counts.tell_changes()
         yield from self.peer_calls.call(client, [b"PING"])
+
+    def reaches_majority(self, client: Any) -> Generator[int, None, bool]:
+        call = Call(partial(client.node.traffic.woken.append, client))
+        self.peer_calls.send_for_majority(call, [b"PING"], self.local_member.counted_others())
+        while call.awaited:
+            yield UNTIL_WOKEN
+        return len(call.replies) == call.enough
 
     def confirm_when_propagated(self, client: Any) -> None:
         self.peer_calls.hold_replies(client)

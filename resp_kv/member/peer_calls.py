@@ -101,6 +101,12 @@ class PeerCalls(PeerProtocol):
             call.end_ms = self.node.monotonic_ms + timeout_ms
             call.timer = self.node.host.call_later(timeout_ms, partial(self.time_out, self.number))
 
+    def send_for_majority(self, call: Call, args: list[bytes], members: Iterable[int]) -> None:
+        """`send` a call that ends once those who have answered are a majority with this node. It waits as
+        long as a write does."""
+        call.enough = (len(self.relay.local.counted_others()) + 1) // 2
+        self.send(call, args, members, max(self.node.config.get("write-request-timeout"), self.timeout_ms))
+
     def notify(self, member: int, args: list[bytes]) -> bool:
         """Make a call that wants no answer. Return False if no connection takes it."""
         return bool(self.relay.send_one(member, CALL_KIND, b"?0", encoded_commands([args])))

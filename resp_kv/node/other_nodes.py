@@ -78,6 +78,11 @@ class OtherNodes:
         """Wait until the others have all code, subscriptions and settings that this node has sent them."""
         yield from ()
 
+    def reaches_majority(self, client: Any) -> Generator[int, None, bool]:
+        """Return whether a majority of the nodes, with this one, has handled the code that was sent to it."""
+        yield from ()
+        return True
+
     def confirm_when_propagated(self, client: Any) -> None:
         """Like `propagate`, but only the replies wait: the client's next commands take effect at once."""
 

@@ -12,7 +12,7 @@ No node runs an administrative command for another one (execute/executor.pyx). S
 see what those of the client's node change, with these exceptions:
 
   - An EVALSHA is sent as an EVAL if the transaction has loaded its script, and fails if it has flushed it.
-  - FUNCTION commands before an FCALL also travel with the Job, where they change only a draft of the
+  - FUNCTION commands before an FCALL_RO also travel with the Job, where they change only a draft of the
     libraries (commands/scripts/drafts.py).
   - If no key is watched, the commands in OBSERVED run before the Job where they stand before all of its own.
 
@@ -29,6 +29,7 @@ from cluster.placement.databases import is_whole
 from cluster.placement.keys import DATABASE_AT, unit_of
 from cluster.quorum.failure import as_failure
 from resp_kv.commands.connections.transactions import end, in_databases, run_one
+from resp_kv.commands.library_quorum import CHANGING_FUNCTIONS, check_transaction
 from resp_kv.commands.other_nodes import (
     catch_up_users,
     changes_shared_users,
@@ -38,7 +39,7 @@ from resp_kv.commands.other_nodes import (
 from resp_kv.commands.portions import UNTIL_WOKEN
 from resp_kv.commands.reply_limit import SHORT_REPLY_BYTES, ReplyBudget, ReplyTooLarge
 from resp_kv.commands.routes import Route
-from resp_kv.commands.scripts.drafts import CHANGING_FUNCTIONS, DraftScripts
+from resp_kv.commands.scripts.drafts import DraftScripts
 from resp_kv.commands.scripts.scripts import NO_SCRIPT, scripts_of
 from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError
@@ -224,6 +225,7 @@ class SplitTransaction:
     def run_steps(self) -> Generator[int, None, Any]:
         client, ahead = self.client, self.count_ahead()
         end(client)
+        yield from check_transaction(client, self.job.queued)
         if changes_shared_users(client.node, self.job.queued):
             yield from catch_up_users(client)
         was_tracked = client.tracked

@@ -17,6 +17,7 @@ from functools import partial
 
 from cluster.errors import NeedsDisk
 from resp_kv.commands.connections.queue import Transaction
+from resp_kv.commands.library_quorum import check_transaction
 from resp_kv.commands.other_nodes import (
     catch_up_users,
     changes_shared_users,
@@ -126,6 +127,7 @@ def execute(client, args):
 def run_with_other_nodes(client, transaction):
     """A transaction with keys does not come here on a cluster, so no key can change during the first wait."""
     queued = transaction.queued
+    yield from check_transaction(client, queued)
     if changes_shared_users(client.node, queued):
         yield from catch_up_users(client)
     return (yield from confirm_transaction(client, queued, run(client, queued)))

@@ -15,8 +15,6 @@ from resp_kv.commands.scripts.scripts import scripts_of, with_text, without_sheb
 from resp_kv.errors import CommandError
 from resp_kv.scripting.lua import ScriptFailed, sha1
 
-CHANGING_FUNCTIONS = frozenset(("function|delete", "function|flush", "function|load", "function|restore"))
-
 
 class DraftScripts:
     """The scripts of a node, as they will be after some commands of a transaction."""

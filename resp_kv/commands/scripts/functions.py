@@ -3,7 +3,7 @@
 from functools import partial
 
 from resp_kv.commands.help import help_command, wrong_subcommand
-from resp_kv.commands.other_nodes import propagate
+from resp_kv.commands.library_quorum import after_change, before_change
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.scripts.eval import ARGUMENTS, BASE, kill_anywhere, script_command
 from resp_kv.commands.scripts.libraries import Functions
@@ -71,15 +71,17 @@ def load(client, args):
     for word in args[2:-1]:
         if word.upper() != b"REPLACE":
             raise CommandError(f"ERR Unknown option given: {word.decode(errors='surrogateescape')}")
+    yield from before_change(client)
     name = functions_of(client).load(client, args[-1], len(args) > 3)
-    yield from propagate(client)
+    yield from after_change(client)
     return name
 
 
 @changing("function|delete", arity=3, flags="write noscript", args=[NAME], summary="Deletes a library.")
 def delete(client, args):
+    yield from before_change(client)
     functions_of(client).delete(client, args[2].decode(errors="replace"))
-    yield from propagate(client)
+    yield from after_change(client)
     return OK
 
 
@@ -93,8 +95,9 @@ def flush(client, args):
         raise wrong_subcommand(args)
     if len(args) == 3 and args[2].upper() not in (b"ASYNC", b"SYNC"):
         raise CommandError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
+    yield from before_change(client)
     functions_of(client).flush()
-    yield from propagate(client)
+    yield from after_change(client)
     return OK
 
 

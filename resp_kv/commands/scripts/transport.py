@@ -7,7 +7,7 @@ from functools import partial
 from struct import error as StructError
 
 from resp_kv.commands.help import wrong_subcommand
-from resp_kv.commands.other_nodes import propagate
+from resp_kv.commands.library_quorum import after_change, before_change
 from resp_kv.commands.scripts.functions import changing, functions_of, library_command
 from resp_kv.commands.table import arg
 from resp_kv.errors import CommandError
@@ -39,8 +39,10 @@ def restore(client, args):
         raise wrong_subcommand(args)
     if policy not in POLICIES:
         raise CommandError("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
-    functions_of(client).restore(client, codes_in(args[2]), policy.decode().lower())
-    yield from propagate(client)
+    codes = codes_in(args[2])
+    yield from before_change(client)
+    functions_of(client).restore(client, codes, policy.decode().lower())
+    yield from after_change(client)
     return OK
 
 

@@ -16,7 +16,7 @@ from resp_kv.routing.execute.job cimport (
 from cluster.bus.wire import BadFrame
 from cluster.quorum.failure import refusal
 from cluster.quorum.levels import NAMES, TEXTS
-from resp_kv.commands.scripts.drafts import CHANGING_FUNCTIONS
+from resp_kv.commands.library_quorum import CHANGING_FUNCTIONS
 from resp_kv.errors import CommandError, ProtocolError
 from resp_kv.routing.execute.watching import dot_of
 

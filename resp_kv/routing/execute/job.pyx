@@ -27,9 +27,10 @@ from cluster.quorum import levels
 from cluster.quorum.failure import Cause, Failure, refusal
 from resp_kv.commands.connections.transactions import selected
 from resp_kv.commands.keys.scanning import PAGE_KEYS
+from resp_kv.commands.library_quorum import CHANGING_FUNCTIONS
 from resp_kv.commands.reply_limit import check_reply, run_within_limit
 from resp_kv.commands.routes import PUBLISHING
-from resp_kv.commands.scripts.drafts import CHANGING_FUNCTIONS, draft_functions
+from resp_kv.commands.scripts.drafts import draft_functions
 from resp_kv.errors import CommandError, ScriptKilled
 from resp_kv.messages.events import misses_among
 from resp_kv.resp.sizes import is_short

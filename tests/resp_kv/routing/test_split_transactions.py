@@ -17,7 +17,8 @@ at_any_node = pytest.mark.parametrize("number", [LEADER, FOLLOWER])
 
 
 def library(answer):
-    return f"#!lua name=lib\nredis.register_function('f', function() return {answer} end)"
+    return ("#!lua name=lib\nredis.register_function{function_name='f', flags={'no-writes'}, "
+            f"callback=function() return {answer} end}}")
 
 
 def break_watch(nodes, client):
@@ -64,10 +65,12 @@ def test_nothing_runs_if_a_watched_key_has_changed(nodes, number):
     nodes.clients[OTHER].pipeline("SELECT 2", "SET kept 1", "SELECT 1")
     break_watch(nodes, client)
     assert executed(client, "CONFIG SET slowlog-max-len 7", ["SCRIPT", "LOAD", SCRIPT], f"EVALSHA {SHA} 1 a",
-                    ["FUNCTION", "LOAD", library(1)], "FCALL f 0", "SELECT 2", "FLUSHDB") is None
+                    "SELECT 2", "FLUSHDB") is None
+    break_watch(nodes, client)
+    assert executed(client, ["FUNCTION", "LOAD", library(1)], "FCALL_RO f 0") is None
     assert client.pipeline("CONFIG GET slowlog-max-len", f"SCRIPT EXISTS {SHA}", "FUNCTION LIST", "GET a",
                            "GET watched", "SELECT 2", "GET kept") == [
-        [b"slowlog-max-len", b"128"], [0], [], None, b"1", b"OK", b"1"]
+        [b"slowlog-max-len", b"128"], [0], [], None, b"2", b"OK", b"1"]
 
 
 def test_the_commands_run_if_only_a_watch_needs_the_leader(nodes):
@@ -92,9 +95,10 @@ def test_evalsha_sees_what_the_transaction_has_loaded_and_flushed(nodes, number)
 def test_fcall_sees_the_libraries_as_they_are_at_its_place(nodes, number):
     client = nodes.clients[number]
     client.run("WATCH", "watched")
-    replies = executed(client, "FCALL f 1 a", ["FUNCTION", "LOAD", library(1)], "FCALL f 1 a",
-                       ["FUNCTION", "LOAD", "REPLACE", library(2)], "FCALL f 1 a", "FUNCTION DELETE lib",
-                       "FCALL f 1 a", ["FUNCTION", "LOAD", library(3)])
+    call = "FCALL_RO f 1 a"
+    replies = executed(client, call, ["FUNCTION", "LOAD", library(1)], call,
+                       ["FUNCTION", "LOAD", "REPLACE", library(2)], call, "FUNCTION DELETE lib", call,
+                       ["FUNCTION", "LOAD", library(3)])
     shown = [str(reply) if isinstance(reply, ReplyError) else reply for reply in replies]
     missing = "ERR Function not found"
     assert shown == [missing, b"lib", 1, b"lib", 2, b"OK", missing, b"lib"]

@@ -27,6 +27,7 @@ from resp_kv.member.hot_keys import HotKeyCalls
 from resp_kv.member.interest.registrations import Registrations
 from resp_kv.member.interest.registry import Registry
 from resp_kv.member.log_use import LogUse
+from resp_kv.member.migration_turns import MigrationTurns
 from resp_kv.member.other_members import OtherMembers
 from resp_kv.member.peer_calls import CLIENT_IDS_A_MEMBER, PeerCalls
 from resp_kv.member.pressure import SharedPressure
@@ -112,6 +113,7 @@ class LocalMember:
         self.register(Claims(self.router.redirects.masters))
         self.returns = self.register(Returns(node, self.cluster_node))
         self.register(HotKeyCalls(node))
+        self.router.migration_turns = self.register(MigrationTurns(self))
         self.tls_ports = self.register(SharedTlsPorts(node, self.calls))
         self.pressure = self.register(SharedPressure(self))
         self.heartbeats = self.register(Heartbeats(self))

@@ -2,9 +2,13 @@
 read and removed by its coordinator. So the keys may be of any slots.
 """
 
+from functools import partial
+from random import randint
+
 from cluster.errors import StoreError
-from cluster.quorum.failure import partly_done
-from resp_kv.commands.keys.migration import Migration, Parcel, value_of
+from cluster.quorum.failure import partly_done, refusal
+from cluster.quorum.levels import QUORUM, SERIAL, text_of
+from resp_kv.commands.keys.migration import IN_USE, Migration, Parcel, value_of
 from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError
 from resp_kv.node.host import Token
@@ -14,6 +18,9 @@ from resp_kv.routing.execute.watching import watch_copied
 from resp_kv.routing.scatter import ScatterGather
 
 CHANGED = frozenset((b"*-1\r\n", b"_\r\n"))
+PAUSE_MS_MAX = 100                 # between two tries to get a turn
+KEYS_SENT = "keys were sent to the target"
+TURN_LOST = f"ERR a key has changed, perhaps by a MIGRATE at another node; {KEYS_SENT}"
 
 
 class ClusterMigration:
@@ -21,6 +28,7 @@ class ClusterMigration:
 
     def __init__(self, router, job):
         self.router, self.job, self.has_sent = router, job, False
+        self.turns, self.grantors = router.migration_turns, []
         self.steps = Migration(router.node.host, job.args, self).steps()
 
     def go_on(self, then):
@@ -31,6 +39,33 @@ class ClusterMigration:
             then(encoded_reply(stop.value, False), None)
         except (CommandError, StoreError) as error:
             then(None, error.text)
+
+    def take_turn(self, keys, timeout_ms):
+        """Nodes that ask at once may all be refused, so each pauses for a random time."""
+        waited_ms = 0
+        while (grantors := (yield from answer_of(partial(self.turns.take, keys)))) is None:
+            self.end_turn(keys)
+            if waited_ms >= timeout_ms:
+                raise CommandError(IN_USE)
+            pause_ms = randint(1, min(waited_ms + 2, PAUSE_MS_MAX))
+            waited_ms += pause_ms
+            yield pause_ms
+        self.grantors = grantors
+        if not self.are_enough(grantors):
+            error = refusal(f"NOQUORUM at write level {text_of(self.job.levels.write)}, MIGRATE needs most "
+                            "nodes to answer")
+            raise StoreError(partly_done(error, KEYS_SENT) if self.has_sent else error)
+
+    def check_turn(self, keys):
+        grantors = yield from answer_of(partial(self.turns.check, keys, self.grantors))
+        if grantors is None or not self.are_enough(grantors):
+            raise CommandError(TURN_LOST)
+
+    def end_turn(self, keys):
+        self.turns.end(keys)
+
+    def are_enough(self, grantors):
+        return self.job.levels.write not in (QUORUM, SERIAL) or self.turns.is_majority(grantors)
 
     def pack(self, keys):
         """Dots are read first: a write between the two readings counts as a change."""
@@ -53,7 +88,7 @@ class ClusterMigration:
 
         def ended(replies, error):
             if error is not None and self.has_sent:
-                error = partly_done(error, "keys were sent to the target")
+                error = partly_done(error, KEYS_SENT)
             token.value, token.done = (replies, error), True
 
         gathered = ScatterGather(len(items), ended)
@@ -63,6 +98,17 @@ class ClusterMigration:
         if error is not None:
             raise StoreError(error)
         return replies
+
+
+def answer_of(start):
+    """Call `start(then)`, and sleep until `then` has got a value."""
+    token = Token()
+
+    def answered(value):
+        token.value, token.done = value, True
+
+    start(answered)
+    return (yield from value_of(token))
 
 
 def parcel_in(key, dot, reply):

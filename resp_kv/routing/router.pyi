@@ -15,6 +15,7 @@ class Router:
     durability: Any
     across: Scheduler
     blocked: Any
+    migration_turns: Any
     scans: Any
     services: dict[bytes, Callable[..., None]]
     def __init__(self, node: Any, coordinator: Any, locks: Any, *, siblings_max: int) -> None: ...

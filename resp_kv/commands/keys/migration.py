@@ -5,8 +5,9 @@
     remove    here, unless the dot is another one now: then all of it once more, over the first copy
 
 So no write that comes here meanwhile is lost, and whatever fails a key is in one place at least. Commands for
-one key take turns, since the second would take the first one's removal for a DEL, and send that on. The steps
-are generators that yield milliseconds to sleep. On a cluster keys come from routing/migrate.py.
+one key take turns, also at several nodes (member/migration_turns.py), since the second would take the first
+one's removal for a DEL, and send that on. The steps are generators that yield milliseconds to sleep. On a
+cluster keys come from routing/migrate.py.
 """
 
 from contextlib import suppress
@@ -105,12 +106,14 @@ class Migration:
             moving = yield from self.wait_for_turn(keys)
             try:
                 moving.update(keys)
+                yield from self.source.take_turn(keys, self.timeout_ms)
                 parcels = [parcel for parcel in (yield from self.source.pack(keys)) if parcel.payload]
                 if parcels:
                     reply = OK
                     yield from self.move(parcels)
             finally:
                 moving.difference_update(keys)
+                self.source.end_turn(keys)
         if self.error is not None:
             raise CommandError(self.error)
         return reply
@@ -131,6 +134,7 @@ class Migration:
             if not changed:
                 return
             parcels = yield from self.source.pack(changed)
+            yield from self.source.check_turn(changed)
         self.error = self.error or CHANGES_ALWAYS
 
     def send(self, parcels, replaces):
@@ -162,6 +166,17 @@ class OwnKeys:
 
     def __init__(self, client):
         self.client = client
+
+    def take_turn(self, keys, timeout_ms):
+        """Wait until no other node migrates these keys. Raises CommandError."""
+        yield from ()
+
+    def check_turn(self, keys):
+        """Raise CommandError if another node may have migrated them since."""
+        yield from ()
+
+    def end_turn(self, keys):
+        """Other nodes may migrate them again."""
 
     def pack(self, keys):
         """Returns a Parcel for each."""

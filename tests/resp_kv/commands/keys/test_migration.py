@@ -3,8 +3,11 @@
 import pytest
 
 from cluster.quorum.outcome import GIVEN_UP, NO_LEADER
-from resp_kv.commands.keys.migration import CHANGES_ALWAYS, NOT_INSIDE, TRIES_MAX
+from resp_kv.commands.keys.migration import CHANGES_ALWAYS, IN_USE, NOT_INSIDE, TRIES_MAX
+from resp_kv.member.migration_turns import GRANT_MS
 from resp_kv.node.host import Token
+from resp_kv.routing.migrate import TURN_LOST
+from resp_kv.shell.storage.field_purger import FieldPurger
 from tests.resp_kv.replicated import Replicated, nodes, parsed
 from tests.resp_kv.rig import Rig
 
@@ -92,14 +95,80 @@ def test_a_field_that_expires_meanwhile_has_nothing_sent_again(nodes, target):
     assert sendings == [2] and client.run("EXISTS", "h") == 0
 
 
-def test_of_two_that_move_one_key_the_second_finds_none(nodes, target):
+@pytest.mark.sampled
+@pytest.mark.parametrize("size", [4, 300])
+@pytest.mark.parametrize("write", ["PING", "HDEL h 2", "HINCRBY h 2 1", "HEXPIRE h 90 FIELDS 1 2"])
+def test_a_purge_of_fields_is_no_change_and_hides_none(nodes, target, size, write):
+    client, answer, sendings = nodes.clients[1], Token(), []
+
+    def ask_slowly(*arguments):
+        sendings.append(target.ask_server(*arguments))
+        answer.value = sendings[-1].value
+        return answer
+
+    client.run("HSET", "h", *range(2 * size))
+    client.pipeline("HPEXPIRE h 20 FIELDS 1 0", "HPEXPIRE h 50 FIELDS 1 4")
+    client.node.rig.node.host.ask_server = ask_slowly
+    client.send(*MIGRATE, "h", 0, 0)
+    while not sendings:
+        nodes.pass_ms(1)
+    purgers = [FieldPurger(node.rig.node) for node in nodes]
+    for line in write, "PING":
+        nodes.pass_ms(30)
+        for purger in purgers * 40:        # a large hash is first scanned, in several steps
+            purger.step()
+            nodes.run()
+        nodes.clients[0].pipeline(line)
+    assert sum(node.rig.node.stats.expired_subkeys for node in nodes) >= 2
+    answer.done = True
+    for _ in range(10):
+        nodes.pass_ms(1)
+    assert client.output() == b"+OK\r\n" and len(sendings) == (1 if write == "PING" else 2)
+
+
+@pytest.mark.parametrize("head_start_ms", range(5))
+@pytest.mark.parametrize("other", [1, 2])
+def test_of_two_that_move_one_key_the_second_finds_none(nodes, target, other, head_start_ms):
     """It would take the key's absence for a DEL, and delete it at the target."""
     nodes.clients[1].run("SET", "a", 1)
-    first, second = nodes.new_client(1), nodes.new_client(1)
-    first.node.rig.node.host.ask_server = target.ask_server
-    first.send(*MIGRATE, "a", 0, 0, "REPLACE", go=False)
-    assert on_cluster(second, target, *MIGRATE, "a", 0, 0, "REPLACE") == b"NOKEY"
-    assert first.output() == b"+OK\r\n" and target.run("GET", "a") == b"1"
+    clients = nodes.new_client(1), nodes.new_client(other)
+    replies = []
+    for client, ms in zip(clients, (head_start_ms, 100), strict=True):
+        client.node.rig.node.host.ask_server = target.ask_server
+        replies += parsed(client.send(*MIGRATE, "a", 0, 0, "REPLACE", go=False))
+        for _ in range(ms):
+            nodes.pass_ms(1)
+    replies += [reply for client in clients for reply in parsed(client.output())]
+    assert target.run("GET", "a") == b"1" and nodes.clients[0].run("EXISTS", "a") == 0
+    assert sorted(replies) == [b"NOKEY", b"OK"]
+
+
+def test_a_node_that_has_lost_its_turn_deletes_nothing_at_the_target(nodes, target):
+    slow, other, answer = nodes.clients[1], nodes.clients[2], Token()
+
+    def ask_slowly(*arguments):
+        answer.value = target.ask_server(*arguments).value
+        return answer
+
+    slow.run("SET", "a", 1)
+    slow.node.rig.node.host.ask_server = ask_slowly
+    slow.send(*MIGRATE, "a", 0, 0, "REPLACE")
+    assert str(on_cluster(other, target, *MIGRATE, "a", 0, 20, "REPLACE")) == IN_USE
+    nodes.pass_ms(GRANT_MS)
+    assert on_cluster(other, target, *MIGRATE, "a", 0, 0, "REPLACE") == b"OK"
+    answer.done = True
+    for _ in range(10):
+        nodes.pass_ms(1)
+    assert str(*parsed(slow.output())) == TURN_LOST and target.run("GET", "a") == b"1"
+
+
+def test_a_migration_needs_only_a_majority(nodes, target):
+    nodes.lose(2)
+    nodes.clients[1].run_patiently("SET", "a", 1)
+    assert on_cluster(nodes.clients[1], target, *MIGRATE, "a", 0, 0) == b"OK"
+    nodes.lose(0)
+    error = str(on_cluster(nodes.clients[1], target, *MIGRATE, "a", 0, 0))
+    assert error.startswith("NOQUORUM") and error.endswith("nothing was done")
 
 
 def test_a_refusal_says_whether_the_target_has_got_keys(nodes, target):

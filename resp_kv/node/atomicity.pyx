@@ -2,7 +2,7 @@
 
     begin     records go to the store's overlay, and messages and changes of files are postponed
     commit    1. the store makes sure that it has room          a failure up to here undoes everything
-              2. the files are written
+              2. the files are written                         a crash before 3 takes them back
               3. the records are stored
               4. the messages leave
 
@@ -35,11 +35,11 @@ cdef class Atomicity:
         if self.is_open():
             self.shared.store.check_writes()
 
-    def change_file(self, save, undo):
+    def change_file(self, save, undo, host):
         """Something in memory has changed, which `save()` writes to its file and `undo()` takes back. Raises
         what `save` does, and then it is taken back."""
         if self.is_open():
-            self.files.append((save, undo))
+            self.files.append((save, undo, host))
             return
         try:
             save()
@@ -50,24 +50,40 @@ cdef class Atomicity:
     cpdef int commit(self) except -1:
         """Raises WriteRefused, and then nothing has happened; or StoreFault if that is not known."""
         self.traffic.postponed = None
+        undo_file = None
         try:
             self.shared.store.prepare_writes()
             if self.files:
+                undo_file = self.begin_undo_file()
                 self.save_files()
         except BaseException:
             self.roll_back()
+            if undo_file is not None:
+                undo_file.cancel()
             raise
         try:
             self.shared.store.apply_writes()
+            if undo_file is not None:
+                undo_file.commit()
         finally:
             if self.postponed.calls:
                 self.postponed.release()
         return 0
 
+    def begin_undo_file(self):
+        """Return the host's UndoFile, or None if one change of one file is all that happens."""
+        if len(self.files) == 1 and self.shared.clock.last == self.began_hlc:
+            return None
+        _, _, host = self.files[0]
+        undo_file = host.undo_file()
+        if undo_file is not None:
+            undo_file.begin()
+        return undo_file
+
     def save_files(self):
         tried = []
         try:
-            for save in dict.fromkeys([save for save, _ in self.files]):
+            for save in dict.fromkeys([save for save, _, _ in self.files]):
                 tried.append(save)
                 save()
         except (CommandError, OSError) as error:

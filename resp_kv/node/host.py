@@ -260,3 +260,7 @@ class Host:
 
     def database_map_changed(self, numbers):
         """SWAPDB: physical numbers of the logical databases, to be kept with the data."""
+
+    def undo_file(self):
+        """Return what takes those numbers and the libraries back if a crash loses the rest of their
+        transaction (shell/undo_file.py), or None if neither is kept."""

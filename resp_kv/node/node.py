@@ -191,7 +191,7 @@ class Node(Running):
             first.database, second.database = second.database, first.database
 
         exchange()
-        self.atomicity.change_file(self.save_databases, exchange)
+        self.atomicity.change_file(self.save_databases, exchange, self.host)
 
     def save_databases(self):
         self.host.database_map_changed([keyspace.database for keyspace in self.keyspaces])

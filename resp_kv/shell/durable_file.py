@@ -2,6 +2,7 @@
 
 import errno
 import os
+from contextlib import suppress
 
 from engine.files.disk_reserve import Reserve
 
@@ -22,6 +23,17 @@ def write_and_rename(path, content):
         file.flush()
         os.fsync(file.fileno())
     os.replace(temporary, path)
+    sync_folder_of(path)
+
+
+def remove_file(path):
+    """There is no such file when this returns, also after a power failure."""
+    with suppress(FileNotFoundError):
+        os.remove(path)
+    sync_folder_of(path)
+
+
+def sync_folder_of(path):
     folder = os.open(os.path.dirname(path) or ".", os.O_RDONLY)
     try:
         os.fsync(folder)

@@ -18,6 +18,7 @@ from resp_kv.shell.coarse_timers import CoarseTimers
 from resp_kv.shell.rehearsal import rehearse
 from resp_kv.shell.sockets.busy import serve_while_busy
 from resp_kv.shell.sockets.targets import Targets
+from resp_kv.shell.undo_file import UndoFile
 
 log = logging.getLogger("resp_kv.server")
 
@@ -234,6 +235,9 @@ class ServerHost(Host):
         self.server.identity.databases[:len(numbers)] = numbers
         self.server.identity.swaps += 1
         self.server.identity.write()
+
+    def undo_file(self):
+        return UndoFile(self.server.directory, self.server.engine)
 
     def shutdown(self, save, now, force, abort):
         if abort:

@@ -78,6 +78,7 @@ from resp_kv.shell.storage.store import EngineStore
 from resp_kv.shell.storage.summaries import Summaries
 from resp_kv.shell.storage.walker import Walker
 from resp_kv.shell.tls import Tls
+from resp_kv.shell.undo_file import UndoFile
 
 log = logging.getLogger("resp_kv.server")
 
@@ -233,6 +234,7 @@ class Server:
         options = within_bound(self.engine_options, self.config.eviction_bytes)
         self.engine = Engine.open(self.directory, options, disk=disk)
         recovered_sequence = self.engine.written_sequence
+        UndoFile(self.directory, self.engine).recover()
         for report in self.engine.reports:
             log.warning("%s", report)
         folder = os.stat(self.directory)

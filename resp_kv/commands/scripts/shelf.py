@@ -64,7 +64,7 @@ class Shelf:
             self.libraries[name] = max(self.node.now_ms, self.stamp_of(name) + 1), code
         news = list(map(self.told, codes))
         self.changes += 1
-        self.node.atomicity.change_file(self.write, partial(self.go_back_to, before))
+        self.node.atomicity.change_file(self.write, partial(self.go_back_to, before), self.node.host)
         self.confirm(codes)
         for key, body in news:
             self.tell(key, body)

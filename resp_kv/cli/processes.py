@@ -48,7 +48,16 @@ PR_SET_PDEATHSIG = 1                     # see prctl(2)
 
 
 def wanted(config):
-    """How many processes to run: 1 is this one. Failure where the folder holds the data of more."""
+    """How many processes to run: 1 is this one. Failure where the folder holds the data of more, or where one
+    process would ignore its seeds. Several are a cluster by themselves, but `auto` may find only one core."""
+    count = counted(config)
+    if count == 1 and config.get("cluster-seeds") and not config.get("cluster-enabled"):
+        raise Failure("cluster-seeds is set, but cluster-enabled is no, so nothing would be replicated: set "
+                      "cluster-enabled yes, or remove cluster-seeds to run a single node")
+    return count
+
+
+def counted(config):
     count, folder = config.get("processes") or cores(), Path(config.get("dir"))
     if config.get("shared-port"):
         return 1

@@ -1,8 +1,8 @@
 """What must be true of a configuration for a directive to have an effect.
 
 Each row of directives.py names its needs. A node starts even if one is not met, since a file may be shared by
-nodes of several kinds. But the log and the tools then say so: somebody who has given three nodes their seeds
-and forgotten `cluster-enabled yes` believes that the data is replicated.
+nodes of several kinds. But the log and the tools then say so. Only seeds without a cluster prevent the start
+(cli/processes.py), since each of those nodes would serve the same applications with data of its own.
 
 A directive that asks for what is in force anyway, as `cluster-shared-users yes` does on a standalone cluster,
 misleads nobody, and is not reported. A value that is only shown, as a level is on a single node, counts as

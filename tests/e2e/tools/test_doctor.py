@@ -112,13 +112,13 @@ def test_several_processes(tmp_path):
         assert "each key has one copy" in doctor(node.port)[1]
 
 
-def test_a_node_with_seeds_that_is_no_member_is_advised_and_stays_healthy(make_node):
-    node = make_node("--cluster-seeds", f"127.0.0.1:{free_port()}", "--cluster-secret", SECRET)
+def test_a_node_with_a_secret_that_is_no_member_is_advised_and_stays_healthy(make_node):
+    node = make_node("--cluster-secret", SECRET)
     code, said = run("status", "--at", f"127.0.0.1:{node.port}")
     findings, advice = doctor(node.port)
     assert code == 0 and not findings
     for text in said, advice, node.log:
-        assert "cluster-seeds, cluster-secret have no effect" in text and SECRET not in text
+        assert "cluster-secret has no effect" in text and SECRET not in text
     node.client().config_set("tls-ciphers", "HIGH")
     report = json.loads(run("status", "--json", "--at", f"127.0.0.1:{node.port}")[1])
     assert report["healthy"] and "tls-ciphers has no effect" in str(report["recommendations"])

@@ -12,6 +12,7 @@ import pytest
 import resp_kv
 from resp_kv.cli import serving
 from resp_kv.cli.failure import Failure
+from resp_kv.config.config import Config
 from resp_kv.shell.preflight import CannotStart
 from tests.e2e.two_servers import free_port
 
@@ -183,8 +184,20 @@ def test_a_node_without_others_does_not_load_the_cluster():
     assert not {"cluster.node", "resp_kv.routing.router", "zstandard"} & set(loaded)
 
 
+@pytest.mark.parametrize("more", [(), ("--cluster-secret", "s" * 32), ("--processes", "auto"),
+                                  ("--test-config",)])
+def test_seeds_without_a_cluster_are_refused(started, tmp_path, monkeypatch, more):
+    monkeypatch.setattr(serving.processes, "cores", lambda: 1)
+    told = refusal("--port", free_port(), "--dir", tmp_path / "d", "--cluster-seeds", "127.0.0.1:1", *more)
+    assert "set cluster-enabled yes" in told and not (tmp_path / "d").exists()
+
+
+def test_several_processes_are_a_cluster_by_themselves():
+    assert serving.processes.wanted(Config({"cluster-seeds": "127.0.0.1:1", "processes": 2})) == 2
+
+
 def test_directives_without_effect_are_warned_of(started, tmp_path, capfd):
-    arguments = ["--port", str(free_port()), "--dir", str(tmp_path), "--cluster-seeds", "127.0.0.1:1"]
+    arguments = ["--port", str(free_port()), "--dir", str(tmp_path), "--hint-window", "5"]
     serving.serve([*arguments, "--test-config"])
     assert "nothing is replicated\nthe configuration is valid" in capfd.readouterr().out
     assert serve(*arguments) == 0 and "nothing is replicated" in capfd.readouterr().out

@@ -14,9 +14,7 @@ from resp_kv import commands
 from resp_kv.config.config import Config
 from resp_kv.config.paths import NO_WORKING_DIRECTORY, why_impossible
 from resp_kv.shell import preflight
-from resp_kv.shell.folder_version import too_new
 from resp_kv.shell.tls import contexts
-from resp_kv.shell.unfinished_folder import why_unfinished
 from resp_kv.shell.user_file import read_users
 from resp_kv.users.users import Users, UsersError
 
@@ -32,7 +30,7 @@ def obstacles(config: Config) -> Iterator[str]:
     except ValueError as error:
         yield str(error)
     yield from _paths(config)
-    if reason := why_unfinished(config.get("dir")) or too_new(config.get("dir")):
+    if reason := preflight.why_unfit(config):
         yield reason
     yield from (str(error) for error in _listening(config) if not isinstance(error, preflight.PortInUse))
 

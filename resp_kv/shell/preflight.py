@@ -21,6 +21,7 @@ from resp_kv.config.addresses import (
     plain_address,
 )
 from resp_kv.shell.folder_version import too_new
+from resp_kv.shell.redis_folder import why_of_redis
 from resp_kv.shell.tls import contexts
 from resp_kv.shell.unfinished_folder import why_unfinished
 from resp_kv.shell.user_file import read_users
@@ -28,7 +29,6 @@ from resp_kv.users.users import Users, UsersError
 
 log = logging.getLogger("resp_kv.server")
 
-REDIS_FILES = ("dump.rdb", "appendonlydir", "appendonly.aof")
 SOCKET_PATH_BYTES_MAX = 107
 
 
@@ -43,7 +43,7 @@ class PortInUse(CannotStart):
 def check(config):
     """Users, certificates, ports and folder; CannotStart."""
     check_files(config)
-    if reason := why_unfinished(config.get("dir")) or too_new(config.get("dir")):
+    if reason := why_unfit(config):
         raise CannotStart(reason)
     if config.get("cluster-enabled"):
         from resp_kv.shell.cluster.announcing import doubts  # a single node does without it
@@ -56,6 +56,12 @@ def check(config):
             if sock is not None:
                 sock.close()
     make_data_folder(config.get("dir"))
+
+
+def why_unfit(config):
+    """Return why no node may start in the data folder, or ""."""
+    folder = config.get("dir")
+    return why_unfinished(folder) or too_new(folder) or why_of_redis(folder, config.get("dbfilename"))
 
 
 def check_files(config):
@@ -147,14 +153,6 @@ def make_data_folder(path):
         if error.errno == errno.ENOSPC:
             return  # a full disk serves reads
         raise CannotStart(f"cannot write in the data folder {path} (dir): {error.strerror}") from None
-    warn_of_redis_data(path)
     if os.path.exists(os.path.join(path, "node-1", "node.json")):
         log.warning("%s holds the nodes of a local cluster, whose data is not read: `resp-kv local --dir %s` "
                     "starts them", path, path)
-
-
-def warn_of_redis_data(path):
-    found = [name for name in REDIS_FILES if os.path.exists(os.path.join(path, name))]
-    if found:
-        log.warning("%s holds %s of a Redis: that data is not read. `resp-kv import FILE` copies what is in "
-                    "a dump.rdb, see docs/migrate.md", path, " and ".join(found))

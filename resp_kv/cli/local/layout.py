@@ -30,6 +30,7 @@ from resp_kv.config.loader import ConfigurationError, Setting
 from resp_kv.config.secrets import SECRET
 from resp_kv.config.words import UnbalancedQuotes, split_words
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
+from resp_kv.shell.redis_folder import why_of_redis
 from resp_kv.shell.unfinished_folder import why_unfinished
 
 FORMAT = 1
@@ -164,6 +165,8 @@ def settle(folder: Path, wish: Wish) -> Layout:
                       f"its keys. To grow it, stop the node and make it the first one: mkdir {beside} && mv "
                       f"{shell_word(folder.resolve())} {beside}/node-1 && resp-kv local --dir {beside}"
                       + " --standalone" * bool(wish.standalone))
+    if remembered is None and (reason := why_of_redis(folder)):
+        raise Failure(reason)
     layout = _new(wish) if remembered is None else _again(folder, remembered, wish)
     config = config_of(layout)
     if config.get("cluster-standalone") and not (remembered and remembered.is_standalone):

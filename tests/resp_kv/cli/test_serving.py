@@ -94,10 +94,18 @@ def test_a_log_file_that_cannot_be_written(started, tmp_path):
     assert told == f"cannot write the log {tmp_path}/none/log (logfile): No such file or directory"
 
 
-def test_data_of_a_redis_is_not_passed_over_in_silence(started, tmp_path, capfd):
-    (tmp_path / "dump.rdb").write_bytes(b"REDIS0011")
-    assert serve("--port", free_port(), "--dir", tmp_path) == 0
-    assert f"# {tmp_path} holds dump.rdb of a Redis: that data is not read." in capfd.readouterr().out
+@pytest.mark.parametrize("name", ["dump.rdb", "6379.rdb", "snapshot", "appendonly.aof",
+                                  "appendonlydir/a.1.incr.aof", "logs/appendonly.aof.manifest"])
+def test_a_first_start_beside_the_data_of_a_redis_is_refused(started, tmp_path, name):
+    (tmp_path / name).parent.mkdir(exist_ok=True)
+    (tmp_path / name).write_bytes(b"REDIS0011")
+    arguments = "--port", free_port(), "--dir", tmp_path, "--dbfilename", "snapshot"
+    for more in (), ("--test-config",), ("--processes", 2):
+        told = refusal(*arguments, *more)
+        assert f"holds {name} of a Redis" in told and "resp-kv import" in told
+    assert len(os.listdir(tmp_path)) == 1
+    (tmp_path / "node.json").touch()
+    assert serve(*arguments) == 0
 
 
 def test_address_of_another_machine(started, tmp_path):

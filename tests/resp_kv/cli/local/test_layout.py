@@ -199,3 +199,9 @@ def test_with_dev_a_setting_replaces_only_its_own_directive_or_user(tmp_path):
     assert read(tmp_path).settings == ("requirepass word", "user b on", "HZ 30", "user a off")
     assert "is not a directive and a value" in refusal(tmp_path, 64, settings=("user",))
     assert kept(tmp_path, dev=False, settings=("hz 40",)).lines() == ["hz 40"]
+
+
+def test_no_cluster_begins_beside_the_data_of_a_redis(tmp_path):
+    (tmp_path / "dump.rdb").write_bytes(b"REDIS0011")
+    with pytest.raises(Failure, match=r"holds dump\.rdb of a Redis.*resp-kv import"):
+        settle(tmp_path, Wish())

@@ -8,21 +8,19 @@ import errno
 import os
 import stat
 from collections.abc import Iterator
-from functools import partial
 
-from resp_kv import commands
 from resp_kv.config.config import Config
 from resp_kv.config.paths import NO_WORKING_DIRECTORY, why_impossible
 from resp_kv.shell import preflight
 from resp_kv.shell.tls import contexts
-from resp_kv.shell.user_file import read_users
-from resp_kv.users.users import Users, UsersError
+from resp_kv.shell.users.start import check_users
+from resp_kv.users.users import UsersError
 
 
 def obstacles(config: Config) -> Iterator[str]:
     """Yield a sentence for each. Ports that are in use are left to `ports_in_use`."""
     try:
-        Users(config, commands.load(), {}, partial(read_users, config))
+        check_users(config)
     except UsersError as error:
         yield from str(error).splitlines()
     try:

@@ -10,9 +10,7 @@ import logging
 import os
 import socket
 import tempfile
-from functools import partial
 
-from resp_kv import commands
 from resp_kv.config.addresses import (
     BUS_PORT_OFFSET,
     bus_port,
@@ -24,8 +22,8 @@ from resp_kv.shell.folder_version import too_new
 from resp_kv.shell.redis_folder import why_of_redis
 from resp_kv.shell.tls import contexts
 from resp_kv.shell.unfinished_folder import why_unfinished
-from resp_kv.shell.user_file import read_users
-from resp_kv.users.users import Users, UsersError
+from resp_kv.shell.users.start import check_users
+from resp_kv.users.users import UsersError
 
 log = logging.getLogger("resp_kv.server")
 
@@ -67,7 +65,7 @@ def why_unfit(config):
 def check_files(config):
     """Users, certificates and the announced place, which can be tried beside a running node; CannotStart."""
     try:
-        Users(config, commands.load(), {}, partial(read_users, config))
+        check_users(config)
         contexts(config.get)
     except (UsersError, ValueError) as error:
         raise CannotStart(error) from None

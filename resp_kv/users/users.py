@@ -9,7 +9,7 @@ from collections import deque
 from resp_kv.config import user_lines
 from resp_kv.errors import CommandError
 from resp_kv.messages.channels import PATTERN
-from resp_kv.users import files
+from resp_kv.users import files, gaps
 from resp_kv.users.catalogue import Catalogue
 from resp_kv.users.files import UsersError
 from resp_kv.users.refusals import Refusals
@@ -198,6 +198,13 @@ class Users:
         self.replace(files.from_file(text, self.config.get("aclfile"), self.new))
         self.loaded_text = text
 
+    def check_loadable(self, text):
+        """Raise UsersError if ACL LOAD of this text would open a way around a password."""
+        path = self.config.get("aclfile")
+        users = {DEFAULT: self.first_default()} | files.from_file(text, path, self.new)
+        if gap := gaps.overridden_password(self.config, users[DEFAULT], path):
+            raise UsersError(gap)
+
     def replace(self, users):
         users = {DEFAULT: self.first_default()} | users
         for name in self.by_name.keys() - users.keys():
@@ -222,6 +229,12 @@ class Users:
         if self.config.get("aclfile") or self.lines == [files.line_of(self.first_default())]:
             return []
         return files.in_configuration(self)
+
+    @property
+    def password_for_configuration(self):
+        """The hash that CONFIG REWRITE writes as requirepass: none that its line for `default` contradicts."""
+        digest = self.config.get("requirepass")
+        return digest if self.config.get("aclfile") or gaps.agrees(self.default, digest) else ""
 
     def check_rewritable(self):
         """Raise CommandError if a user of an included file has changed: the next start would undo that."""

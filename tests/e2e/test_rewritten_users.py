@@ -3,11 +3,12 @@
 import pytest
 import redis
 
+from tests.e2e.cluster import SECRET
 from tests.e2e.server import eventually
-from tests.e2e.test_shared_users import ConfiguredNode
+from tests.e2e.test_shared_users import ConfiguredNode, logins
 
 ALICE = "alice on >a ~* +@all"
-STANDALONE = ("--cluster-enabled", "yes", "--cluster-standalone", "yes")
+STANDALONE = ("--cluster-enabled", "yes", "--cluster-standalone", "yes", "--cluster-secret", SECRET)
 either_mode = pytest.mark.parametrize("mode", [(), STANDALONE], ids=["single", "standalone"])
 
 
@@ -55,3 +56,34 @@ def test_a_change_that_an_included_file_would_undo_is_not_called_saved(tmp_path,
         with pytest.raises(redis.ResponseError, match=f"'alice' .* {tmp_path}/users, line 1"):
             node.client().config_rewrite()
         assert (tmp_path / "conf").read_text() == f"include {tmp_path}/users\n"
+
+
+@either_mode
+def test_a_first_password_takes_effect_or_is_refused(tmp_path, mode):
+    (conf := tmp_path / "conf").write_text("")
+    with ConfiguredNode(tmp_path, *mode) as node:
+        node.client().execute_command("ACL SETUSER", *ALICE.split())
+        assert node.client().config_rewrite() and node.stop() == 0
+        conf.write_text(conf.read_text() + "requirepass new\n")
+        with pytest.raises(RuntimeError, match="the user default has nopass"):
+            node.start()
+        conf.write_text(conf.read_text().replace("nopass", ">new"))
+        node.start()
+        assert logins(node) == {"default:new"}
+
+        assert node.client(password="new").execute_command("ACL SETUSER default resetpass >old")
+        assert node.client(password="old").config_rewrite()
+        node.restart()
+        assert logins(node) == {"default:old"}
+
+
+def test_shared_users_keep_a_first_password_that_the_aclfile_lacks(tmp_path):
+    (tmp_path / "conf").write_text(f"aclfile {tmp_path}/acl\n")
+    (tmp_path / "acl").write_text("user default on nopass ~* &* +@all\n")
+    with ConfiguredNode(tmp_path, *STANDALONE) as node:
+        client = node.client()
+        assert client.config_set("requirepass", "new") and client.config_rewrite()
+        node.restart()
+        with pytest.raises(redis.ResponseError, match="the user default has nopass"):
+            node.client(password="new").acl_load()
+        assert logins(node) == {"default:new"}

@@ -197,6 +197,7 @@ def load(client, args):
         try:
             text = client.node.users.read()
             if not shared or shared.saved.admit(text):
+                client.node.users.check_loadable(text)
                 load_text(client.node, text)
         except UsersError as error:
             raise CommandError(f"ERR {error}") from None

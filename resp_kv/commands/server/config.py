@@ -13,6 +13,7 @@ from resp_kv.commands.other_nodes import (
 from resp_kv.commands.other_processes import changing, confirm_processes
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.commands.table import arg, command, container
+from resp_kv.config.kinds import Password
 from resp_kv.errors import SyntaxFault
 from resp_kv.resp.values import OK
 
@@ -97,9 +98,11 @@ def reset_statistics(node):
 def config_rewrite(client, args):
     yield from catch_up_users(client)
     with changing(client):
-        client.node.users.check_rewritable()
-        group = client.node.host.processes
-        client.node.config.rewrite(client.node.users.for_configuration, group and group.server_lines())
+        users, group = client.node.users, client.node.host.processes
+        users.check_rewritable()
+        instead = group.server_lines() if group else {}
+        instead["requirepass"] = Password().lines(users.password_for_configuration)
+        client.node.config.rewrite(users.for_configuration, instead)
         client.node.others.note_config_rewritten()
         if shared := client.node.others.shared_users:
             shared.save(users=not client.node.config.get("aclfile"), requirepass=True)

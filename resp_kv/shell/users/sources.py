@@ -128,8 +128,10 @@ class UserSources:
             save_users(self.config, wanted.as_file)
             self.acl_text = read_users(self.config)
         if self.config.path is not None and (requirepass or not has_aclfile):
-            self.config.rewrite_access(wanted.config.get(REQUIREPASS), wanted.for_configuration
-                                       if not has_aclfile else [])
+            if has_aclfile:
+                self.config.rewrite_access(wanted.config.get(REQUIREPASS), [])
+            else:
+                self.config.rewrite_access(wanted.password_for_configuration, wanted.for_configuration)
             self.read_configuration()
             self.write_levels(levels_in(values))
 

@@ -216,3 +216,21 @@ def test_a_mistake_on_the_command_line_has_the_exit_code_for_usage(started, argu
     with pytest.raises(Failure) as caught:
         serving.serve(arguments.split())
     assert caught.value.exit_code == os.EX_USAGE
+
+
+@pytest.mark.parametrize(("conf", "acl", "more", "words"), [
+    ("requirepass new\nuser default on nopass ~* +@all", "", (), "has nopass in {folder}/conf, line 2"),
+    ("user default on nopass ~* +@all", "", ("--requirepass", "new"), "has nopass in"),
+    ("requirepass new\naclfile acl", "user default on nopass +@all", (), "has nopass in {folder}/acl"),
+    ("requirepass new\nuser default on >old ~* +@all", "", (), "would stay valid"),
+    ("requirepass new\nuser default on >old >new ~* +@all", "", (), None),
+    ("requirepass new\nuser default off nopass", "", (), None),
+    ("requirepass old\naclfile acl", "user default on >new +@all", (), None)])
+def test_a_line_for_default_must_not_undo_requirepass(started, tmp_path, conf, acl, more, words):
+    (tmp_path / "conf").write_text(conf)
+    (tmp_path / "acl").write_text(acl)
+    arguments = tmp_path / "conf", "--port", free_port(), "--dir", tmp_path, *more
+    if words is None:
+        assert serve(*arguments) == 0
+    else:
+        assert words.format(folder=tmp_path) in refusal(*arguments) == refusal(*arguments, "--test-config")

@@ -1,6 +1,8 @@
 # An image of one node. From the root of the repository:
 #   docker build -f deploy/docker/Dockerfile -t resp-kv .
-#   docker run -p 6379:6379 -v resp-kv:/data resp-kv serve --dir /data --bind 0.0.0.0 --requirepass PASSWORD
+# Put `requirepass PASSWORD` into node.conf, which user 1000 must be able to read. `ps` would show an argument.
+#   docker run -p 6379:6379 -v resp-kv:/data -v "$PWD/node.conf:/etc/node.conf:ro" resp-kv \
+#       serve /etc/node.conf --dir /data --bind 0.0.0.0
 FROM python:3.14-slim AS build
 RUN apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev
 COPY . /source

@@ -2,7 +2,8 @@
 #
 #   export PASSWORD=$(openssl rand -hex 16) CLUSTER_SECRET=$(openssl rand -hex 32)
 #   docker compose -f deploy/docker/compose.yaml up --build
-#   redis-cli -a "$PASSWORD" set greeting hello && redis-cli -a "$PASSWORD" -p 6381 get greeting
+#   export REDISCLI_AUTH=$PASSWORD
+#   redis-cli set greeting hello && redis-cli -p 6381 get greeting
 #
 # An application in this network fails over with the Sentinels node-1:26379, node-2:26379 and node-3:26379, and
 # the master name mymaster. They name the containers' addresses, so their port is not published.
@@ -16,6 +17,10 @@ name: resp-kv
 x-node: &node
   image: resp-kv
   pull_policy: never                 # node-1 builds it; several builds of one tag at once would collide
+  environment:
+    REDISCLI_AUTH: ${PASSWORD:?}     # the tools in the container log in with it, too
+    CLUSTER_SECRET: ${CLUSTER_SECRET:?}
+  # The secrets go to the node's standard input, since the host's `ps` shows arguments to everybody.
   # Docker gives each container an address, which the others must be told. With IPv6 or a second network it has
   # several. The node listens on IPv4, and announces the first such address.
   entrypoint:
@@ -23,7 +28,11 @@ x-node: &node
   - -c
   - |
     address=$$(hostname -i | tr ' ' '\n' | grep -v -e : -e '^127\.' | head -n 1)
-    exec resp-kv "$$@" --cluster-announce-ip "$$address" --cluster-announce-hostname "$$(hostname)"
+    escaped() { printf %s "$$1" | od -An -v -tx1 | tr -d '\n' | sed 's/ /\\x/g'; }
+    exec resp-kv "$$@" --cluster-announce-ip "$$address" --cluster-announce-hostname "$$(hostname)" <<END
+    requirepass "$$(escaped "$$REDISCLI_AUTH")"
+    cluster-secret "$$(escaped "$$CLUSTER_SECRET")"
+    END
   - resp-kv
   init: true                         # as process 1, that shell would not be stopped by a signal
   restart: unless-stopped
@@ -40,8 +49,8 @@ services:
     ports: ["6379:6379"]
     volumes: ["node-1:/data"]
     command: &command [
-      serve, --dir, /data, --bind, 0.0.0.0, --requirepass, "${PASSWORD:?}",
-      --cluster-enabled, "yes", --cluster-standalone, "yes", --cluster-secret, "${CLUSTER_SECRET:?}",
+      serve, "-", --dir, /data, --bind, 0.0.0.0,
+      --cluster-enabled, "yes", --cluster-standalone, "yes",
       --cluster-seeds, "node-1:16379 node-2:16379 node-3:16379", --sentinel-port, "26379",
       --sentinel-read-port, "8379", --cluster-shared-users, "yes"]
   node-2:

@@ -135,9 +135,19 @@ spec:
           valueFrom: {secretKeyRef: {name: resp-kv, key: cluster-secret}}
         - name: RESP_KV_STOP_WAIT    # seconds that a stop waits for other pods; keep the grace period longer
           value: "600"
+        command:                     # the secrets go to standard input, since `ps` shows arguments to everybody
+        - sh
+        - -c
+        - |
+          escaped() { printf %s "$1" | od -An -v -tx1 | tr -d '\n' | sed 's/ /\\x/g'; }
+          exec env --block-signal=TERM,INT,QUIT resp-kv "$@" <<END
+          requirepass "$(escaped "$REDISCLI_AUTH")"
+          cluster-secret "$(escaped "$CLUSTER_SECRET")"
+          END
+        - resp-kv
         args: [
-          serve, --dir, /data, --bind, 0.0.0.0, --requirepass, $(REDISCLI_AUTH),
-          --cluster-enabled, "yes", --cluster-secret, $(CLUSTER_SECRET),
+          serve, "-", --dir, /data, --bind, 0.0.0.0,
+          --cluster-enabled, "yes",
           --cluster-seeds, "kv-0.kv:16379 kv-1.kv:16379 kv-2.kv:16379",
           --cluster-client-port, "7379",
           --cluster-shared-users, "yes",         # a new pod takes the users and the password of the others

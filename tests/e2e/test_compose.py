@@ -1,6 +1,7 @@
 """The containers of deploy/docker/compose.yaml, as processes with network, name and hosts of their own."""
 
 import contextlib
+import os
 import re
 import subprocess
 import sys
@@ -15,7 +16,7 @@ from tests.e2e.server import eventually
 
 yaml = pytest.importorskip("yaml")
 ROOT = Path(__file__).parents[2]
-PASSWORD = "0" * 32
+PASSWORD = "a" * 32
 CONTAINER = 'mount --bind "$1" /etc/hosts && hostname "$2" && shift 2 && exec "$@"'
 
 
@@ -33,7 +34,8 @@ def test_the_nodes_of_compose_become_one_cluster(tmp_path):
             process = subprocess.Popen(
                 ["nsenter", f"--net=/run/netns/{network.namespace(place)}", "unshare", "--mount", "--uts",
                  "sh", "-c", CONTAINER, "sh", tmp_path / "hosts", name,
-                 "env", f"PATH={tmp_path}:/usr/bin:/bin", *service["entrypoint"], *words], cwd=ROOT)
+                 "env", f"PATH={tmp_path}:/usr/bin:/bin", *service["entrypoint"], *words],
+                cwd=ROOT, env=os.environ | service["environment"])
             stack.callback(process.wait, 60)
             stack.callback(process.terminate)
         first, last = [redis.Redis(network.address(place), password=PASSWORD) for place in (0, 2)]

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from resp_kv.config import config as configuration
+from resp_kv.config import loader
 
 ROOT = Path(__file__).parents[2]
 
@@ -19,8 +20,8 @@ def test_the_nodes_of_docker_compose():
     services = yaml.safe_load(re.sub(r"\$\{\w+:\?\}", "0" * 32, text))["services"]
     seeds = set()
     for name, service in services.items():
-        serve, *words = service["command"]
-        config = configuration.read(words)
+        serve, _, *words = service["command"]
+        config = configuration.read([*words, "--cluster-secret", "0" * 32])
         seeds |= set(config.get("cluster-seeds"))
         assert serve == "serve" and service["hostname"] == name and config.get("cluster-enabled")
         assert service["image"] == "resp-kv" and ("build" in service or service["pull_policy"] == "never")
@@ -74,6 +75,25 @@ def test_a_container_announces_one_address_on_which_it_listens(tmp_path, printed
     words = subprocess.check_output(entrypoint, env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, text=True)
     assert words.splitlines() == [
         "--cluster-announce-ip", "172.18.0.2", "--cluster-announce-hostname", "node-1"]
+
+
+@pytest.mark.parametrize("name", ["docker/compose.yaml", "kubernetes/cluster.yaml"])
+def test_secrets_reach_a_node_on_no_command_line(tmp_path, name):
+    yaml = pytest.importorskip("yaml")
+    *_, last = yaml.safe_load_all((ROOT / "deploy" / name).read_text().replace("$$", "$"))
+    if "services" in last:
+        words = last["services"]["node-1"]["entrypoint"] + last["services"]["node-1"]["command"]
+    else:
+        [container] = last["spec"]["template"]["spec"]["containers"]
+        words = container["command"] + container["args"]
+    (tmp_path / "resp-kv").write_text('#!/bin/sh\n[ "$1 $2" = "serve -" ] && cat\n')
+    (tmp_path / "resp-kv").chmod(0o755)
+    password, secret = "a \"b\" 'c' \\n $HOME `id` \u00e9\n", "0" * 64
+    environment = {"PATH": f"{tmp_path}:/usr/bin:/bin", "REDISCLI_AUTH": password, "CLUSTER_SECRET": secret}
+    lines = subprocess.check_output(words, env=environment, text=True).splitlines()
+    assert [(setting.name, *setting.words) for setting in loader.parse(lines, "input")] == [
+        ("requirepass", password), ("cluster-secret", secret)]
+    assert not {"--requirepass", "--cluster-secret"} & set(words)
 
 
 def test_a_pod_that_fails_a_probe_is_not_given_the_time_for_a_handover():

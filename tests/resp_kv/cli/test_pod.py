@@ -107,8 +107,9 @@ def test_a_handover_that_cannot_go_on_is_not_waited_for(stop, monkeypatch, count
 def test_the_manifests_start_what_there_is():
     pods = manifest("cluster.yaml", "StatefulSet")["spec"]["template"]["spec"]
     node, before = pods["containers"][0], pods["initContainers"][0]
-    serve, *words = [re.sub(r"\$\(\w+\)", "0" * 32, word) for word in node["args"]]
-    assert serve == "serve" and configuration.read(words).get("cluster-enabled")
+    serve, _, *words = [re.sub(r"\$\(\w+\)", "0" * 32, word) for word in node["args"]]
+    config = configuration.read([*words, "--cluster-secret", "0" * 32])
+    assert serve == "serve" and config.get("cluster-enabled")
     commands = {command.callback.__name__ for command in pod.app.registered_commands}
     stop = re.search(r"resp-kv pod (\w+)", node["lifecycle"]["preStop"]["exec"]["command"][2])[1]
     assert {before["args"][1], stop} == commands

@@ -101,7 +101,7 @@ def test_our_files_have_no_such_directive(path):
 @pytest.mark.parametrize("name", ["docker/compose.yaml", "kubernetes/cluster.yaml"])
 def test_our_deployments_have_no_such_directive(name):
     words = yaml.safe_load(re.search(r"\[\s+serve,[^]]*]", (ROOT / "deploy" / name).read_text())[0])
-    arguments = [SECRET if "SECRET" in word else word for word in map(str, words[1:])]
+    arguments = [*map(str, words[2:]), "--cluster-secret", SECRET]
     assert Config(loader.load(arguments)[1]).warnings() == []
 
 

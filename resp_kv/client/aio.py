@@ -38,7 +38,7 @@ class AsyncClient:
 
     async def update(self, key, function, resolver=None, *, retries=None, idempotent=False,
                      read_level=None, write_level=None, ex=None, px=None, exat=None, pxat=None,
-                     keepttl=False):
+                     keepttl=None):
         return await self._take(requests.update(
             self._habits, key, function, resolver, retries=retries, idempotent=idempotent,
             read_level=read_level, write_level=write_level, ex=ex, px=px, exat=exat, pxat=pxat,

@@ -13,10 +13,12 @@ first try. With a context, both may be there as siblings, which the next reader'
 one, the repetition replaces the first try and whatever others wrote in between.
 
 **update** is read, resolve, change, write with the context of what was read. A concurrent update is
-not overwritten: both become siblings. After a failure it begins with reading again.
+not overwritten: both become siblings. After a failure it begins with reading again. It reads the expiry too,
+and writes it back. KEEPTTL would not do: a key that expires while the function runs would stay for ever.
 """
 
 import random
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
@@ -37,6 +39,7 @@ from .errors import (
 PAUSE_S = 0.02                   # before the first repetition, doubled for each further one
 PAUSE_S_MAX = 1.0
 REDIRECTS_MAX = 5                # MOVED replies in a row that are followed; they do not count as retries
+NO_TTL, NO_KEY = -1, -2          # as PTTL has them
 
 # The context of a key that was never written. A write with it replaces nothing, so what is stored stays
 # as siblings. A write without any context replaces everything.
@@ -83,6 +86,20 @@ class Versions:
 
 
 @dataclass(frozen=True, slots=True)
+class Expiry:
+    """When a value ends: at a Unix time of the server, at a time of our monotonic clock, or never."""
+
+    unix_ms: int | None = None
+    monotonic_s: float | None = None
+
+    def options(self) -> dict[str, int | None]:
+        """Return the options for a put that is sent now."""
+        if self.monotonic_s is None:
+            return {"pxat": self.unix_ms}
+        return {"px": max(1, int((self.monotonic_s - time.monotonic()) * 1000))}
+
+
+@dataclass(frozen=True, slots=True)
 class Habits:
     """What one client does where a call does not say otherwise."""
 
@@ -116,15 +133,23 @@ def delete(habits, key, context=None, *, level=None, idempotent=False):
 
 
 def update(habits, key, function, resolver=None, *, retries=None, idempotent=False,
-           read_level=None, write_level=None, **expiry):
+           read_level=None, write_level=None, keepttl=None, **expiry):
+    is_given = _expiry(**expiry, keepttl=bool(keepttl)) not in ((), ("KEEPTTL",))
+    keeps_expiry = not is_given and (keepttl is None or keepttl)
     once = Habits(habits.codec, habits.resolver, 0)
     retries = habits.retries if retries is None else retries
     for failures in range(1, retries + 2):
         versions = yield from get_versions(habits, key, read_level)
+        kept = Expiry()
+        if keeps_expiry and any(value is not None for value in versions.values):
+            kept = yield from _stored_expiry(habits, key, read_level)
+        if kept is None:                   # the key has ended since it was read
+            versions, kept = Versions(versions.context, [None]), Expiry()
         value = yield Call(function, (yield from _resolved(habits, key, versions, resolver)))
         try:
             if value is not None:
-                yield from put(once, key, value, versions.context, level=write_level, **expiry)
+                options = expiry if is_given else kept.options()
+                yield from put(once, key, value, versions.context, level=write_level, **options)
             elif versions.values:
                 yield from delete(once, key, versions.context, level=write_level)
             return value
@@ -134,6 +159,27 @@ def update(habits, key, function, resolver=None, *, retries=None, idempotent=Fal
             if failures > retries or not repeatable:
                 raise
             yield from _before_repetition(error, failures)
+
+
+def _stored_expiry(habits, key, level):
+    """The Expiry of the newest sibling that lives, or None if none does.
+
+    PEXPIRETIME sees only the newest sibling, and needs the connection's level, which may be above `level`.
+    KV.VERSIONS has neither limit, but waits for all replicas that are up."""
+    try:
+        unix_ms = yield from _repeated(("PEXPIRETIME", key), habits.retries if level is None else 0,
+                                       writing=False)
+    except Unavailable:
+        if level is None:
+            raise
+        unix_ms = NO_KEY
+    if unix_ms != NO_KEY:
+        return Expiry(None if unix_ms == NO_TTL else unix_ms)
+    for sibling in (yield from _repeated(("KV.VERSIONS", key), habits.retries, writing=False)):
+        ttl_ms = (sibling if isinstance(sibling, dict) else dict(zip(sibling[::2], sibling[1::2])))[b"ttl"]
+        if ttl_ms != NO_KEY:
+            return Expiry(monotonic_s=None if ttl_ms == NO_TTL else time.monotonic() + ttl_ms / 1000)
+    return None
 
 
 def _resolved(habits, key, versions, resolver):

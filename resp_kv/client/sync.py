@@ -57,11 +57,11 @@ class Client:
 
     def update(self, key, function, resolver=None, *, retries=None, idempotent=False,
                read_level=None, write_level=None, ex=None, px=None, exat=None, pxat=None,
-               keepttl=False):
+               keepttl=None):
         """Read, resolve, `function(value)`, write what it returns; the new value.
 
         None stands for an absent key, both ways. `function` may be called again after a failure.
-        The new value does not expire, unless `keepttl` or an expiry is given.
+        The key keeps its TTL, unless another expiry or `keepttl=False` is given.
         `idempotent`: calling it on a value that it already made does no harm, so it is also
         repeated when an earlier write may have happened.
         """

@@ -1,6 +1,6 @@
 """A proxy in front of a real node that injects faults. It stores nothing, and invents only error replies.
 
-`faults` is played in order, one for each KV command:
+`faults` is played in order, one for each KV command or PEXPIRETIME:
 
     b"NOQUORUM ..."       this error is the reply, and the node does not get the command
     DROP_BEFORE           the connection breaks, and the node does not get the command
@@ -27,7 +27,7 @@ class After:
 
 
 class FaultyProxy:
-    """`commands` has the names of the KV commands that clients have sent, also of those that met a fault."""
+    """`commands` has the names of those commands that clients have sent, also of those that met a fault."""
 
     def __init__(self, node):
         self.node = node
@@ -63,7 +63,7 @@ class FaultyProxy:
 
     def reply(self, words, link):
         """Return the bytes for the client, or None to break its connection."""
-        if not words[0].startswith(b"KV."):
+        if not words[0].startswith((b"KV.", b"PEXPIRETIME")):
             return link.ask(*words)
         self.commands.append(words[0].decode())
         fault = self.faults.popleft() if self.faults else None

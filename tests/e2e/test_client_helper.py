@@ -317,13 +317,39 @@ def test_put_and_update_set_keep_or_remove_the_expiry(client, plain, key):
     for write in (lambda **expiry: client.put(key, "v", **expiry),
                   lambda **expiry: client.update(key, str, **expiry)):
         for expiry in {"ex": HOUR_S}, {"px": HOUR_S * 1000}, {"exat": end_s}, {"pxat": end_s * 1000}:
-            write()
+            write(keepttl=False)
             assert plain.ttl(key) == -1
             write(**expiry)
             assert plain.ttl(key) == pytest.approx(HOUR_S, abs=300)
         deadline_ms = plain.pexpiretime(key)
         write(keepttl=True)
         assert plain.pexpiretime(key) == deadline_ms
+
+
+def test_update_keeps_the_expiry_and_put_removes_it(client, plain, key):
+    client.put(key, "v", ex=HOUR_S)
+    deadline_ms = plain.pexpiretime(key)
+    assert client.update(key, str.upper) == "V" and plain.pexpiretime(key) == deadline_ms
+    client.put(key, "v")
+    assert client.update(key, str.upper) == "V" and plain.ttl(key) == -1
+
+
+def test_a_key_that_expires_during_an_update_stays_expired(client, plain, key):
+    def outlast(text):
+        eventually(lambda: not plain.exists(key))
+        return text
+
+    client.put(key, "session", px=300)
+    client.update(key, outlast)
+    assert not plain.exists(key)
+    assert client.update(key, lambda text: text or "new") == "new" and plain.ttl(key) == -1
+
+
+def test_update_keeps_the_expiry_of_a_sibling_beside_a_delete(client, plain, key):
+    client.put(key, "session", ex=HOUR_S)
+    client.delete(key, EMPTY_CONTEXT)
+    assert client.update(key, str.upper, lambda values: values[-1]) == "SESSION"
+    assert plain.ttl(key) == pytest.approx(HOUR_S, abs=300)
 
 
 def test_an_expired_version_is_none(client, key):

@@ -1,6 +1,6 @@
 """`resp-kv export`: backups as files of the form of dump.rdb (rdb_file.py).
 
-Clients go on meanwhile. The keys come from the dump that SYNC gives, so no transaction is split. Without one
+Clients go on meanwhile. The keys come from the dump that SYNC gives, so no transaction is split. With --scan
 they are scanned: a small key is then as it was when it was read, and a large one is read in portions
 (large/scanning.py). The file does not depend on the nodes that it came from: it goes into a cluster of
 another size, into one database, or into a Redis.
@@ -40,8 +40,11 @@ def export(url, path, match=None, scans=False):
         if not source.is_resp_kv:
             raise Failure(f"{source.name} is a Redis, which writes such files itself: redis-cli --rdb FILE")
         with interruptible(), rdb_file.written(path) as writer, progress("exporting"):
-            if scans or not export_dump(source, writer, match):
-                export_scanned(source, writer, match)
+            (export_scanned if scans else export_dump)(source, writer, match)
+    except NoDump as error:
+        raise Failure(f"{source.name} gives no dump by SYNC, so {escape(path)} was not written: "
+                      f"{str(error).rstrip('.')}. --scan reads key by key instead, but the file can then "
+                      "have half of a transaction") from None
     except (RedisError, OSError, sqlite3.Error) as error:
         raise Failure(f"stopped: {error}; {escape(path)} was not written") from None
     except Interrupted as interrupt:
@@ -53,17 +56,11 @@ def export(url, path, match=None, scans=False):
     return writer.keys
 
 
-def export_dump(source: Server, writer: Any, match: str | None) -> bool:
-    """Return False, with a warning and with nothing written, if the source gives no dump."""
-    try:
-        with fetched_dump(source, writer.folder) as file:
-            copy_dump(rdb_file.RdbFile(f"the dump of {source.name}", FileText(file)), writer, source.database,
-                      None if match is None else os.fsencode(match))
-    except NoDump as error:
-        say(f"resp-kv: warning: SYNC has failed, so the keys are scanned, and the file can have half of a "
-            f"transaction: {error}", file=sys.stderr)
-        return False
-    return True
+def export_dump(source: Server, writer: Any, match: str | None) -> None:
+    """Raises NoDump."""
+    with fetched_dump(source, writer.folder) as file:
+        copy_dump(rdb_file.RdbFile(f"the dump of {source.name}", FileText(file)), writer, source.database,
+                  None if match is None else os.fsencode(match))
 
 
 def copy_dump(dump: Any, writer: Any, wanted: int | None, pattern: bytes | None) -> None:

@@ -1,11 +1,9 @@
-"""`resp-kv export` takes its keys from SYNC, and scans them where it gets no dump."""
+"""`resp-kv export` takes its keys from SYNC, and scans them only on request."""
 
 import pytest
 
 from tests.e2e.dumps.fetching import parsed
 from tests.e2e.forking import run
-
-WARNING = "can have half of a transaction"
 
 
 @pytest.fixture
@@ -34,13 +32,15 @@ def test_both_ways_give_the_same_keys_in_the_same_version(node, export, options,
     before = dumps()
     dumped = export(*options, database=database)
     assert dumped == export("--scan", *options, database=database)
-    assert len(dumped[0]) == count and dumps() == before + 1 and WARNING not in dumped[2]
+    assert len(dumped[0]) == count and dumps() == before + 1 and not dumped[2]
 
 
-def test_a_user_without_the_right_to_sync_gets_a_scan_and_a_warning(node, export):
+def test_a_user_without_the_right_to_sync_must_ask_for_a_scan(node, export, tmp_path):
     node.client().execute_command("ACL", "SETUSER", "exporter", "on", ">secret", "+@all", "-sync", "~*")
     try:
-        keys, _, warning = export(login="exporter:secret@")
+        done = run("export", tmp_path / "all.rdb", "--from", f"redis://exporter:secret@127.0.0.1:{node.port}")
+        assert done.returncode == 1 and "NOPERM" in done.stderr and "--scan" in done.stderr
+        assert list(tmp_path.iterdir()) == []
+        assert len(export("--scan", login="exporter:secret@")[0]) == 5
     finally:
         node.client().acl_deluser("exporter")
-    assert len(keys) == 5 and WARNING in warning and "NOPERM" in warning

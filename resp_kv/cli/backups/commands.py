@@ -63,7 +63,8 @@ def restore(
     source: Annotated[str, typer.Argument(metavar="BACKUPS", help="The backup folder or URL.")],
     folder: Annotated[Path | None, typer.Argument(help="A new folder to start nodes from.")] = None,
     to: Annotated[str, typer.Option(metavar="URL", help="A running node, such as redis://host:6379.")] = "",
-    name: Annotated[str, typer.Option(show_default="the last one", help="From backup --list.")] = "",
+    name: Annotated[str, typer.Option(
+        show_default="the last one", help="From backup --list. With --time, it names the cluster.")] = "",
     time: Annotated[str, typer.Option(help="Between two backups, such as 2026-12-24T18:30:00Z.")] = "",
     db: Annotated[int | None, typer.Option(min=0, help="With --to: this database alone.")] = None,
     key: Annotated[list[str] | None, typer.Option(help="With --to: this key alone; may be repeated.")] = None,

@@ -73,14 +73,38 @@ def line_of(row: dict[str, Any]) -> str:
 
 
 def choose(target, name, time):
-    """The Point of that backup, of that time, or of the last backup. Raises Failure."""
-    if name and time:
-        raise Failure("give --name or --time, not both")
+    """The Point of that backup, of that time, or of the last backup. With a time, the named backup only says
+    which cluster is meant. Raises Failure."""
     if not target.names():
         raise Failure(f"there is no backup in {target.url}")
-    if time:
-        return at_time(target, parsed_ms(time))
-    return point_of(target.read(name or target.names()[-1]))
+    if not name:
+        check_one_cluster(target)
+    backup = target.read(name or target.names()[-1])
+    return at_time(target, parsed_ms(time), backup["name"]) if time else point_of(backup)
+
+
+def check_one_cluster(target: Target) -> None:
+    """Raise Failure if the latest backup may be of another cluster than the user has in mind."""
+    try:
+        clusters = by_cluster(target.backups())
+    except Failure as failure:
+        raise Failure(f"{failure}. Choose a backup with --name") from None
+    if len(clusters) > 1:
+        lines = [f"\n  --name {last['name']}  ({escape(', '.join(addresses_of(last['nodes'])))})"
+                 for *_, last in clusters]
+        raise Failure(f"{target.url} has backups of {len(clusters)} clusters or nodes, so nothing was "
+                      "restored. Choose one with --name, also beside --time. The latest of each are:"
+                      + "".join(lines))
+
+
+def by_cluster(backups: list[Backup]) -> list[list[Backup]]:
+    """Return the backups of each cluster or single node, in their order."""
+    clusters = []
+    while backups:
+        clusters.append([*predecessors(backups[:-1], backups[-1]), backups[-1]])
+        names = {backup["name"] for backup in clusters[-1]}
+        backups = [backup for backup in backups if backup["name"] not in names]
+    return clusters
 
 
 def point_of(backup):
@@ -92,8 +116,10 @@ def point_in(period: Period, name: str, hlc: int) -> Point:
     return Point(name, period.before, period.after, hlc, period.absent)
 
 
-def at_time(target, time_ms):
-    backups = with_documents(target)
+def at_time(target, time_ms, name):
+    """Of the cluster that has the backup of this name."""
+    backups = next(backups for backups in by_cluster(with_documents(target))
+                   if any(backup["name"] == name for backup in backups))
     earlier = [backup for backup in backups if backup["moment_ms"] < time_ms]
     later = [backup for backup in backups if backup["moment_ms"] >= time_ms]
     if not later:
@@ -101,7 +127,7 @@ def at_time(target, time_ms):
                       "backup now: it fetches the log since then")
     if later[0]["moment_ms"] == time_ms:
         return point_of(later[0])
-    after = next((backup for backup in later if predecessors(earlier, backup)), None)  # not a copy's first
+    after = next((backup for backup in later if predecessors(earlier, backup)), None)
     if after is None:
         raise Failure(f"{written(time_ms)} is before the first backup, {later[0]['name']}")
     judge = partial(period_ending_with, target, target.listed("files"), backups, backups.index(after))

@@ -6,7 +6,7 @@ import pytest
 
 from cluster.placement.document import Member, found
 from engine.log.writer import segment_header
-from resp_kv.cli.backups.points import at_time, parsed_ms, show
+from resp_kv.cli.backups.points import at_time, choose, parsed_ms, show, written
 from resp_kv.cli.backups.taking import surplus
 from resp_kv.cli.backups.target import PIECE_BYTES, Target
 from resp_kv.cli.failure import Failure
@@ -34,11 +34,24 @@ def test_tables_from_before_and_log_from_after(target):
     for moment_ms in 10, 20, 30, 40:
         store(target, moment_ms, {})
     store(target, 27, {"node_id": "a restored copy"})
-    point = at_time(target, 25)
+    point = at_time(target, 25, "10Z")
     assert (point.tables["name"], point.log["name"], point.hlc >> 16) == ("20Z", "30Z", 25)
     for time_ms, said in (5, "before the first"), (45, "backup now"):
         with pytest.raises(Failure, match=said):
-            at_time(target, time_ms)
+            at_time(target, time_ms, "10Z")
+
+
+def test_backups_of_two_clusters_need_a_name(target):
+    for moment_ms in 10, 30:
+        store(target, moment_ms, {})
+    assert choose(target, "", "").name == "30Z"
+    for moment_ms in 20, 40:
+        store(target, moment_ms, {"node_id": "other", "address": "b:1"})
+    for time in "", written(25):
+        with pytest.raises(Failure, match=r"(?s)2 clusters.*--name 40Z  \(b:1\).*--name 30Z  \(a:1\)"):
+            choose(target, "", time)
+    assert choose(target, "30Z", "").name == "30Z"
+    assert [choose(target, name, written(25)).log["name"] for name in ("10Z", "40Z")] == ["30Z", "40Z"]
 
 
 @pytest.mark.parametrize(("changed", "said"), [
@@ -51,7 +64,7 @@ def test_the_list_shows_no_period_that_is_refused(target, last_row, changed, sai
     store(target, 10, {})
     store(target, 20, changed)
     with pytest.raises(Failure, match=said):
-        at_time(target, 15)
+        at_time(target, 15, "10Z")
     assert last_row()["any_time_since"] is None and said in last_row()["not_covered"]
 
 
@@ -61,7 +74,7 @@ def test_the_list_shows_no_period_that_is_refused(target, last_row, changed, sai
 def test_the_format_in_a_header_may_change(target, last_row, first, second, size):
     store(target, 10, {"files": {"000001.log": first + bytes(size)}})
     store(target, 20, {"files": {"000001.log": second + bytes(size) + b"more"}})
-    assert at_time(target, 15).log["name"] == "20Z" and last_row()["any_time_since"]
+    assert at_time(target, 15, "10Z").log["name"] == "20Z" and last_row()["any_time_since"]
 
 
 @pytest.mark.parametrize(("files", "is_covered"), [
@@ -72,7 +85,7 @@ def test_a_log_with_a_gap_is_not_listed_but_may_be_replayed_up_to_it(target, las
     store(target, 10, {})
     store(target, 20, {"files": files})
     assert bool(last_row()["any_time_since"]) == is_covered
-    assert at_time(target, 15).log["name"] == "20Z"
+    assert at_time(target, 15, "10Z").log["name"] == "20Z"
 
 
 def test_a_period_needs_its_files(target, last_row):
@@ -100,9 +113,9 @@ def test_a_period_needs_each_majority_in_both_backups(target, last_row, first, s
     assert bool(last_row()["any_time_since"]) == (missing is not None)
     if missing is None:
         with pytest.raises(Failure, match="lack a majority"):
-            at_time(target, 15)
+            at_time(target, 15, "10Z")
     else:
-        assert [node["address"] for node in at_time(target, 15).absent] == missing
+        assert [node["address"] for node in at_time(target, 15, "10Z").absent] == missing
         assert last_row()["missing_in_period"] == missing
 
 
@@ -112,7 +125,7 @@ def test_a_period_needs_each_majority_in_both_backups(target, last_row, first, s
 def test_complete_backups_stand_in_for_two_that_lack_different_members(target, history, time_ms, pair):
     for number, states in enumerate(history.split(), 1):
         store_cluster(target, 10 * number, states)
-    point = at_time(target, time_ms)
+    point = at_time(target, time_ms, "10Z")
     assert (point.tables["name"], point.log["name"]) == pair
 
 

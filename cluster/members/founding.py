@@ -51,7 +51,7 @@ MAY_BE_SPELLING = ". If the seeds are only spelt differently, this ends when all
 NAMED_MAX = 5                      # founders with data that a refusal lists
 HAS_DATA = ("a node that joins a cluster begins with an empty directory, and this one has data: move the "
             "directory away and start again. To keep its keys, serve that directory without cluster-enabled "
-            "and cluster-seeds, and copy them into the cluster with `resp-kv import`")
+            "and cluster-seeds, and copy them into the cluster with `resp-kv import --merge`")
 
 
 class Settings(NamedTuple):
@@ -172,7 +172,7 @@ class Founding:
             return (f"{len(names)} founders have data ({', '.join(names[:NAMED_MAX])}), and only one may. "
                     "Nothing was changed. Keep one, and restart the others with empty directories. Unless "
                     "their data is a copy, then serve each old directory without cluster-enabled and "
-                    "cluster-seeds, and copy its keys into the cluster with `resp-kv import`")
+                    "cluster-seeds, and copy its keys into the cluster with `resp-kv import --merge`")
         return ""
 
     def progress(self):

@@ -285,6 +285,10 @@ def import_(
     as_json: Json = False,
     delete: Annotated[bool, typer.Option(
         "--delete", help="Also delete from the target what the source does not have.")] = False,
+    all_databases: Annotated[bool, typer.Option(
+        "--all-databases", help="With --delete: in every database of the target.")] = False,
+    merge: Annotated[bool, typer.Option(
+        "--merge", help="Overwrite the target's keys of the same name, and keep its others.")] = False,
     follow: Annotated[bool, typer.Option(
         "--follow", help="Attach as a replica, and apply all writes until the switch.")] = False,
     switch: Annotated[bool, typer.Option(
@@ -296,8 +300,8 @@ def import_(
 ) -> None:
     """Copy a running Redis or Valkey, or what is in a dump.rdb: all types, expiry times, databases.
 
-    The source keeps running and is only read. Run it again at any time: only what
-    differs is copied. With --follow, applications pause only for the switch.
+    The source keeps running and is only read. A target with other keys needs --delete
+    or --merge. With --follow, applications pause only for the switch.
     """
     from resp_kv.cli.transfer import (  # redis-py takes long to load, no server needs it
         importing,
@@ -309,17 +313,23 @@ def import_(
             "--switch and --detach need --follow, and --detach takes neither --switch nor --delete")
     if start_over and (not follow or detach):
         raise UsageFailure("--start-over needs --follow, and does not go with --detach")
+    if merge and (delete or follow):
+        raise UsageFailure("--merge goes with neither --delete nor --follow")
+    if all_databases and not delete:
+        raise UsageFailure("--all-databases needs --delete")
     if follow and "://" not in source:
         raise UsageFailure("--follow needs a running server: write redis://HOST:PORT")
     if follow:
         from resp_kv.cli.transfer.follow import command, replacing
 
-        options = replacing.Options(delete or start_over, switch, start_over)
+        options = replacing.Options(delete or start_over, switch, start_over, all_databases or db is not None)
         command.follow(source, target, db, as_json, options, detach=detach)
     elif "://" in source:
-        importing.import_from(source, target, db, as_json, delete=delete)
+        importing.import_from(source, target, db, as_json, delete=delete, merge=merge,
+                              all_databases=all_databases)
     elif source == "-" or Path(source).exists():
-        loading.import_file(source, target, db, as_json, delete=delete)
+        loading.import_file(source, target, db, as_json, delete=delete, merge=merge,
+                            all_databases=all_databases)
     else:
         split_url(target)                  # a space may have made the end of its password the source
         raise Failure(f"there is no file {source}. To copy from a running server, write redis://HOST:PORT")

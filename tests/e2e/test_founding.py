@@ -101,7 +101,8 @@ def tool(*words):
 
 
 def copy(source, target):
-    done = tool("import", f"redis://127.0.0.1:{source.port}", "--to", f"redis://127.0.0.1:{target.port}")
+    done = tool("import", f"redis://127.0.0.1:{source.port}", "--to", f"redis://127.0.0.1:{target.port}",
+                "--merge")
     assert done.returncode == 0, done.stderr
 
 

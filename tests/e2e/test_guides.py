@@ -191,9 +191,11 @@ def test_migrate(guide, produce, make_node, tmp_path):
         guide.started[-1].wait(END_S)
         import_twice(guide, old, new)
         new.flushall()
+        os.environ["TARGET"] += "/1"
         guide.run("dump.rdb")
+        old.move("late", 1)
         guide.run("--to $SOURCE")
-        assert old.keys() == [b"followed"]
+        assert old.keys() == [b"followed"] and old.info("keyspace")["db1"]["keys"] == 1
 
     spread = make_node("--cluster-enabled", "yes", *FEW_PARTITIONS, "--user", "mover on >word ~* &* +@all")
     eventually(lambda: READY in spread.log)

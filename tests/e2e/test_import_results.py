@@ -10,8 +10,10 @@ import redis
 
 from resp_kv.cli import app
 from resp_kv.cli.transfer import rdb_file, writing
+from resp_kv.cli.transfer.large import staging_key
 from resp_kv.cli.transfer.servers import Server
 from tests.e2e.server import Node
+from tests.e2e.test_import import fill
 from tests.e2e.two_servers import redis_server
 
 
@@ -126,6 +128,54 @@ def test_a_cluster_that_redirects(old, cluster, node, run):
     assert [cluster[2].client(db=db).mget(many) for db in (0, 1)] == [list(many.values())] * 2
 
 
+# -- keys in the target ---------------------------------------------------------------------------
+
+@pytest.mark.parametrize("change", ["DEL login", "LPOP jobs", "EXPIRE login 1000", "FLUSHDB"])
+def test_a_second_import_needs_a_flag_once_a_key_differs(old, source, node, run, change):
+    old.set("login", "ann")
+    old.rpush("jobs", "one", "two")
+    for _ in range(2):
+        run("import", source(), "--to", url(node))
+    old.execute_command(*change.split())
+    old.set("late", "1")
+    error = run("import", source(), "--to", url(node), code=1)[1]
+    assert "--delete" in error and "--merge" in error and not node.client().exists("late")
+    run("import", source(), "--to", url(node), "--delete")
+    assert sorted(node.client().keys()) == sorted(old.keys())
+
+
+def test_every_type_and_the_staging_key_of_a_killed_import_let_it_resume(old, source, node, run):
+    fill(old)
+    run("import", source(), "--to", url(node))
+    node.client().delete("hash")
+    node.client().set(staging_key.PREFIX + b"hash", "half", ex=300)
+    run("import", source(), "--to", url(node))
+    assert node.client().hgetall("hash") == old.hgetall("hash")
+
+
+def test_delete_leaves_databases_that_are_not_named(old, source, node, run):
+    old.set("a", "theirs")
+    node.client().set("stale", "1")
+    node.client(db=3).set("foreign", "1")
+    error = run("import", source(), "--to", url(node), "--delete", code=1)[1]
+    assert "foreign in database 3" in error and node.client().keys() == [b"stale"]
+    run("import", source(), "--to", f"{url(node)}/0", "--delete")
+    assert node.client().keys() == [b"a"] and sizes(node) == {0: 1, 3: 1}
+    run("import", source(), "--to", url(node), "--delete", "--all-databases")
+    assert sizes(node) == {0: 1}
+
+
+def test_the_way_back_from_another_database(old, node, run):
+    put(old, 1, "foreign")
+    old.set("stale", "1")
+    node.client(db=1).set("fresh", "1")
+    for ours, said in (f"{url(node)}/1", "names none"), (url(node), "stale in database 0"):
+        assert said in run("import", ours, "--to", old.url, "--delete", code=1)[1]
+    assert old.keys() == [b"stale"]
+    run("import", f"{url(node)}/1", "--to", f"{old.url}/0", "--delete")
+    assert old.keys() == [b"fresh"] and redis.Redis.from_url(f"{old.url}/1").keys() == [b"foreign"]
+
+
 # -- comparing ------------------------------------------------------------------------------------
 
 CHANGES = """XREADGROUP GROUP g ann COUNT 2 STREAMS jobs >
@@ -161,21 +211,21 @@ def test_a_second_import_notices_every_change_of_a_stream(old, node, run):
     run("import", old.url, "--to", url(node))
     for change in CHANGES:
         old.execute_command(*change.split())
-        assert run("import", old.url, "--to", url(node), "--json")[0]["copied"] == 1, change
+        assert run("import", old.url, "--to", url(node), "--delete", "--json")[0]["copied"] == 1, change
         assert state(node.client()) == state(old), change
 
 
 def test_a_second_import_notices_another_type(old, node, run):
     old.sadd("a", "x", "y")
     node.client().rpush("a", "x", "y")
-    run("import", old.url, "--to", url(node))
+    run("import", old.url, "--to", url(node), "--merge")
     assert node.client().type("a") == b"set"
 
 
 def test_keys_that_only_the_target_has_are_reported(old, node, run):
     old.set("a", "1")
     node.client().set("b", "1")
-    said, _ = run("import", old.url, "--to", url(node))
+    said, _ = run("import", old.url, "--to", url(node), "--merge")
     assert "both hold the same" not in said and "1 other keys" in said
 
 
@@ -204,7 +254,7 @@ def test_expired_keys_are_not_imported(old, node, run, tmp_path):
         writer.key(0, b"over", old.dump("a"), 1000)
         writer.key(5, b"over", old.dump("a"), 1000)
     node.client(db=1).set("over", "ours")
-    facts, _ = run("import", tmp_path / "dump.rdb", "--to", f"{url(node)}/1", "--json")
+    facts, _ = run("import", tmp_path / "dump.rdb", "--to", f"{url(node)}/1", "--merge", "--json")
     assert (facts["copied"], facts["expired"]) == (1, 2)
     assert node.client(db=1).mget("live", "over") == [b"theirs", b"ours"]
 
@@ -228,6 +278,8 @@ def test_an_aborted_import_says_what_it_has_written(old, source, node, run, monk
     assert (facts["copied"], facts["unconfirmed"], facts["complete"]) == (*expected, False)
     assert node.client().dbsize() == facts["copied"]
     assert f"after writing {facts['copied']} keys" in json.loads(error)["error"]
+    run("import", source(), "--to", url(node))
+    assert node.client().dbsize() == 1000
 
 
 def test_an_export_replaces_only_an_earlier_export(node, run, tmp_path):

@@ -4,13 +4,14 @@
     the end   a pass that found nothing to copy, or PASSES_MAX of them while clients go on writing
 
 So the last pass verifies the earlier ones, and the same command resumes an aborted import: what has arrived
-is compared and not copied. Nothing is ever written to the source.
+is compared and not copied. Nothing is ever written to the source, and target_keys.py says what may happen to
+the keys that the target has.
 
 Redis may store the floats of a document a little differently (rounding.py). Such a key is written once more,
 since the source may really have changed so little. If that has no effect, it is reported as *rounded*.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 
@@ -26,6 +27,7 @@ from resp_kv.cli.transfer.plain import read_plain
 from resp_kv.cli.transfer.rounding import is_rounded
 from resp_kv.cli.transfer.same_data import check_distinct
 from resp_kv.cli.transfer.servers import Server, source_server
+from resp_kv.cli.transfer.target_keys import Flags, TargetKeys, check_destination
 from resp_kv.cli.transfer.totals import (
     NAME_BYTES_SHOWN,
     REASONS_SHOWN,
@@ -35,18 +37,19 @@ from resp_kv.cli.transfer.totals import (
     reporting_aborts,
     unsupported,
 )
-from resp_kv.cli.transfer.urls import destinations
-from resp_kv.cli.transfer.values import Value, is_near, is_same
+from resp_kv.cli.transfer.urls import database_in, destinations
+from resp_kv.cli.transfer.values import TOLERANCE_MS, Value, is_near, is_same
 from resp_kv.cli.transfer.writing import write
 
 PASSES_MAX = 5
-TOLERANCE_MS = 2000              # between two deadlines, where one comes from PTTL or from another clock
 
 
 def import_from(url: str, target_url: str, database: int | None = None, as_json: bool = False, *,
-                delete: bool = False) -> None:
+                delete: bool = False, merge: bool = False, all_databases: bool = False) -> None:
     """The command. Raises Failure unless every key of the source is the same in the target afterwards."""
-    job = Import(source_server(url, database), Server(target_url), delete)
+    job = Import(source_server(url, database), Server(target_url), Flags(delete, merge, all_databases))
+    if delete and database is None:
+        check_destination(database_in(url), job.target)
     with reporting_aborts(job.totals, lambda: job.report(as_json, complete=False), as_json):
         job.run()
     job.report(as_json, complete=True)
@@ -64,8 +67,9 @@ class Import:
     """`seen`, `written` and `rounded` count the keys of the current pass, and `rounded_keys` has the first of
     the last kind. `only_in_target` is None while unknown."""
 
-    def __init__(self, source: Server, target: Server, deletes: bool = False) -> None:
-        self.source, self.target, self.totals, self.deletes = source, target, Totals(), deletes
+    def __init__(self, source: Server, target: Server, flags: Flags) -> None:
+        self.source, self.target, self.totals, self.deletes = source, target, Totals(), flags.delete
+        self.target_keys = TargetKeys(target, source.database, flags)
         self.seen = self.written = self.rounded = 0
         self.rounded_keys: list[bytes] = []
         self.only_in_target: int | None = None
@@ -74,6 +78,8 @@ class Import:
     def run(self) -> None:
         check_distinct(self.source, self.target)
         self.source.check_databases(self.source.databases())
+        self.update_plan()
+        self.target_keys.check(self.plan.values(), self.differing)
         for number in range(1, PASSES_MAX + 1):
             self.copy_pass("copying" if number == 1 else f"comparing, pass {number}")
             if not self.written:
@@ -87,14 +93,41 @@ class Import:
         with suppress(ResponseError):      # the target's user may lack the right to count
             self.only_in_target = self.count_only_in_target()
 
-    def copy_pass(self, title: str) -> None:
-        """The databases are listed anew each time, since one may have got its first key."""
+    def update_plan(self) -> int:
+        """Add the databases that have got their first key, and return how many keys the source has."""
         sizes = {number: self.source.count_keys(number) for number in self.source.databases()}
         self.plan = destinations({*self.plan, *filter(sizes.get, sizes)}, self.target.database)
         self.target.check_databases(self.plan.values())
+        return sum(sizes.values())
+
+    def differing(self, database: int, keys: Sequence[bytes]) -> Iterator[bytes]:
+        """Yield those of the target's keys that the source lacks, or has with another value."""
+        origins = {there: here for here, there in self.plan.items()}
+        if database not in origins:
+            yield from keys
+            return
+        origin = Pipeline(self.source, origins[database])
+        for stored in read_batches(Pipeline(self.target, database), keys, read_plain):
+            present = {value.key: value for value in stored
+                       if value.exists or value.error or value.unsupported}
+            for batch in read_batches(origin, present, read_plain):
+                yield from [value.key for value in batch if not is_same(
+                    value.shifted(self.ahead_ms), present[value.key], self.tolerance_ms, self.target.now_ms)]
+
+    @property
+    def ahead_ms(self) -> int:
+        return self.target.clock_offset_ms - self.source.clock_offset_ms
+
+    @property
+    def tolerance_ms(self) -> int:
+        is_exact = self.source.has_expire_time and self.target.has_expire_time and not self.ahead_ms
+        return 0 if is_exact else TOLERANCE_MS
+
+    def copy_pass(self, title: str) -> None:
+        count = self.update_plan()
         self.seen = self.written = self.rounded = 0
         self.rounded_keys.clear()
-        with progress(title, sum(sizes.values())) as advance:
+        with progress(title, count) as advance:
             for number, destination in sorted(self.plan.items()):
                 into = Pipeline(self.target, destination)
                 for address, client in self.source.shards(number):
@@ -103,10 +136,8 @@ class Import:
 
     def copy_batch(self, batch: list[Value], into: Pipeline, advance: Callable[[int], None]) -> None:
         """Write those that differ in the target."""
-        ahead_ms = self.target.clock_offset_ms - self.source.clock_offset_ms
-        is_exact = self.source.has_expire_time and self.target.has_expire_time and not ahead_ms
+        ahead_ms, tolerance_ms = self.ahead_ms, self.tolerance_ms
         wanted = {value.key: value.shifted(ahead_ms) for value in batch}
-        tolerance_ms = 0 if is_exact else TOLERANCE_MS
         changed, skipped, close = [], [], {}
         for stored in read_batches(into, wanted, read_plain):
             for present in stored:
@@ -151,23 +182,18 @@ class Import:
         in_use = {*self.plan, *filter(self.source.count_keys, self.source.databases())}
         origins = {there: here for here, there in destinations(in_use, self.target.database).items()}
         with progress("deleting"):
-            for number in self.target_databases():
+            for number in self.target_keys.deletable(self.plan.values()):
                 origin = Pipeline(self.source, origins[number]) if number in origins else None
                 delete_keys(self.target, number, absent_from(origin), self.totals)
         is_all = self.source.database is None and self.target.database is None
         if is_all and libraries is not None and not self.totals.library_errors:
             delete_libraries(self.target, libraries)
 
-    def target_databases(self) -> list[int]:
-        if self.target.database is None and self.source.database is not None:
-            return [self.source.database]
-        return self.target.databases()
-
     def count_only_in_target(self) -> int:
         """Return by how many keys the target's databases are larger than the source's."""
         sizes = {destination: self.source.count_keys(number) for number, destination in self.plan.items()}
         return sum([max(self.target.count_keys(number) - sizes.get(number, 0), 0)
-                    for number in self.target_databases()])
+                    for number in self.target_keys.databases()])
 
     def report(self, as_json: bool, *, complete: bool) -> None:
         facts = self.totals.facts()

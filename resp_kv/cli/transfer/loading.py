@@ -1,30 +1,36 @@
 """`resp-kv import FILE`: loads a dump.rdb that Redis, Valkey or `resp-kv export` has written.
 
 The file is read twice. The first reading verifies it and finds its databases, so that a damaged file or an
-ambiguous request is refused before the first write.
+ambiguous request is refused before the first write. If the target has keys that no flag gives up
+(target_keys.py), a reading in between compares them.
 """
 
 import sys
-from collections.abc import Iterable, Iterator
-from functools import partial
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cached_property, partial
 from itertools import groupby
 from operator import itemgetter
+from typing import Any
 
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape, progress, say, tell
 from resp_kv.cli.transfer import rdb_file
+from resp_kv.cli.transfer.batches import BATCH_BYTES, BATCH_KEYS, read_batches
 from resp_kv.cli.transfer.deleting import delete_keys, delete_libraries
 from resp_kv.cli.transfer.libraries import load_libraries
 from resp_kv.cli.transfer.pipeline import Pipeline
+from resp_kv.cli.transfer.plain import read_plain
 from resp_kv.cli.transfer.servers import Server
+from resp_kv.cli.transfer.target_keys import Flags, TargetKeys
 from resp_kv.cli.transfer.totals import Outcome, Result, Totals, reporting_aborts, unsupported
 from resp_kv.cli.transfer.urls import destinations
-from resp_kv.cli.transfer.values import Value
+from resp_kv.cli.transfer.values import TOLERANCE_MS, Value, is_same
 from resp_kv.cli.transfer.writing import write
+from resp_kv.rdb.content import batched
 
 
 def import_file(path: str, target_url: str, database: int | None = None, as_json: bool = False, *,
-                delete: bool = False) -> None:
+                delete: bool = False, merge: bool = False, all_databases: bool = False) -> None:
     """The command; the path `-` is standard input, and `database` selects one of the file.
 
     Raises Failure unless every live key has arrived."""
@@ -48,6 +54,8 @@ def import_file(path: str, target_url: str, database: int | None = None, as_json
             raise Failure(f"{escape(path)} has no keys in database {database}")
         plan = destinations(live if database is None else [database], target.database)
         target.check_databases(plan.values())
+        target_keys = TargetKeys(target, database, Flags(delete, merge, all_databases))
+        target_keys.check(plan.values(), Comparison(file, target, plan).differing)
         load_libraries(target, codes, totals)
         with progress("copying", file.size) as advance:
             for number, entries in groupby(file.keys(advance), itemgetter(0)):
@@ -56,12 +64,42 @@ def import_file(path: str, target_url: str, database: int | None = None, as_json
                     write(into, importable((value for _, value in entries), into, now_ms, totals), totals)
         if delete:
             is_all = database is None and target.database is None
-            for number in plan.values() if database is not None else target.databases():
+            for number in target_keys.deletable(plan.values()):
                 delete_keys(target, number, partial(totals.not_met, number), totals)
             if is_all and not totals.library_errors:
                 delete_libraries(target, codes)
     report(complete=True)
     totals.check("copied")
+
+
+class Comparison:
+    """Of an RdbFile with the target. `plan` maps the databases of the one to those of the other."""
+
+    def __init__(self, file: Any, target: Server, plan: Mapping[int, int]) -> None:
+        self.file, self.target, self.plan = file, target, plan
+
+    def differing(self, database: int, keys: Sequence[bytes]) -> Sequence[bytes]:
+        """Return those of the target's keys that the file lacks, or has with another value."""
+        return self.equal_keys.not_met(database, keys) if database in self.plan.values() else keys
+
+    @cached_property
+    def equal_keys(self) -> Totals:
+        found = Totals()
+        for number, entries in groupby(self.file.keys(lambda _: None), itemgetter(0)):
+            if number in self.plan:
+                into = Pipeline(self.target, self.plan[number])
+                for batch in batched((value for _, value in entries), Value.size, BATCH_KEYS, BATCH_BYTES):
+                    found.record(into.database, self.equal_in(batch, into))
+        return found
+
+    def equal_in(self, batch: list[Value], into: Pipeline) -> Iterator[Result]:
+        wanted = {value.key: value for value in batch}
+        tolerance_ms = 0 if self.target.has_expire_time else TOLERANCE_MS
+        for stored in read_batches(into, wanted, read_plain):
+            for present in stored:
+                if present.exists and is_same(wanted[present.key].decoded(), present, tolerance_ms,
+                                              self.target.now_ms):
+                    yield Result(present.key, Outcome.UNCHANGED)
 
 
 def importable(values: Iterable[Value], into: Pipeline, now_ms: int, totals: Totals) -> Iterator[Value]:

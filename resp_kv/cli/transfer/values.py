@@ -17,6 +17,7 @@ from resp_kv.rdb.unsupported import skip_unsupported
 from resp_kv.rdb.versions import sealed, value_in
 
 DEADLINE_MS_MAX = (1 << 63) - 1
+TOLERANCE_MS = 2000              # between two deadlines, where one comes from PTTL or from another clock
 
 
 class Value(NamedTuple):

@@ -115,7 +115,7 @@ class Export(Scenario):
         assert files_in(self.file.parent).items() >= self.before.items()
 
     def check_done(self):
-        succeed("import", self.file, "--to", url(self.site.target))
+        succeed("import", self.file, "--to", url(self.site.target), "--merge")
         assert keys_of(self.site.target) == keys_of(self.site.source)
         assert files_in(self.file.parent).keys() == self.before.keys()
 

@@ -28,7 +28,8 @@ DESTRUCTIVE = {
     "import": Row(
         "keys and libraries of the same name; with --delete, all that the source lacks; --follow and its "
         "options are tried in tests/e2e/following",
-        "--to --db --delete --follow --switch --detach --start-over", (s.ImportServer, s.ImportFile),
+        "--to --db --delete --all-databases --merge --follow --switch --detach --start-over",
+        (s.ImportServer, s.ImportFile),
         (m.import_into_itself, m.import_into_itself_by_another_name, m.import_a_foreign_file,
          m.import_half_a_file),
         ("destructive/test_cluster.py::test_an_import_between_two_nodes_of_one_cluster_is_refused",

@@ -128,11 +128,11 @@ def test_doubles_that_redis_misreads_are_named_and_hide_no_change(peer, node):
     client = node.client()
     for near in "0.5", "0.5000000000000001":
         client.execute_command("JSON.MSET", "misread", "$", f"[{DOUBLE},{near}]", "fine", "$", f"[{near}]")
-        complaint = run("import", url(node), "--to", peer.url, code=1)
+        complaint = run("import", url(node), "--to", peer.url, "--delete", code=1)
         assert "1 documents differ in the last digits of floating-point numbers: misread. " in complaint
         assert texts(peer, ["misread", "fine"]) == {"misread": f"[{MISREAD},{near}]", "fine": f"[{near}]"}
     peer.execute_command("ACL", "SETUSER", "default", "-restore")
-    assert "1 keys were not copied" in run("import", url(node), "--to", peer.url, code=1)
+    assert "1 keys were not copied" in run("import", url(node), "--to", peer.url, "--delete", code=1)
 
 
 def drawn_write(chance, key):
@@ -174,4 +174,5 @@ def test_drawn_writes_and_the_way_back(peer, node, follow):
     client.flushall()
     doubles = [chance.random() * 10.0 ** chance.randrange(-320, 308) for _ in range(50_000)]
     client.execute_command("JSON.SET", "doubles", "$", json.dumps(doubles))
-    assert "1 documents differ in the last digits" in run("import", url(node), "--to", peer.url, code=1)
+    complaint = run("import", url(node), "--to", peer.url, "--merge", code=1)
+    assert "1 documents differ in the last digits" in complaint

@@ -66,7 +66,9 @@ def test_keys_that_no_known_import_has_written(source, node, follow):
     node.client(db=2).set("other", 1)
     assert "database 2 of" in refuses_to_empty(node, follow(source.url, url(node), "--switch", "--delete"))
     assert "Add --delete" in follow(source.url, url(node)).failure()
-    follow(source.url, url(node), "--delete").switch()
+    assert "--all-databases" in follow(source.url, url(node), "--delete").failure()
+    assert node.client(db=2).exists("other")
+    follow(source.url, url(node), "--delete", "--all-databases").switch()
     assert_same(source, node)
 
 

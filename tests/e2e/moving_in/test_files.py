@@ -39,7 +39,7 @@ def load(node, tmp_path, capsys):
             (tmp_path / "dump.rdb").write_bytes(file)
             file = tmp_path / "dump.rdb"
         with contextlib.suppress(*[Failure] * as_json):
-            import_file(str(file), f"redis://127.0.0.1:{node.port}", as_json=as_json)
+            import_file(str(file), f"redis://127.0.0.1:{node.port}", as_json=as_json, merge=True)
         return json.loads(capsys.readouterr().out) if as_json else capsys.readouterr()
     return load
 

@@ -68,7 +68,7 @@ def counters(client):
 
 def imported(source, target, capsys):
     with contextlib.suppress(Failure):
-        (import_from if "://" in str(source) else import_file)(str(source), target, as_json=True)
+        (import_from if "://" in str(source) else import_file)(str(source), target, as_json=True, merge=True)
     return json.loads(capsys.readouterr().out)
 
 

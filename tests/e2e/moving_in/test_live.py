@@ -45,9 +45,9 @@ def user_without(port, *rules):
     return f"redis://reader:secret@127.0.0.1:{port}"
 
 
-def imported(url, node, capsys):
+def imported(url, node, capsys, **flags):
     with contextlib.suppress(Failure):
-        importing.import_from(url, f"redis://127.0.0.1:{node.port}", as_json=True)
+        importing.import_from(url, f"redis://127.0.0.1:{node.port}", as_json=True, **flags)
     return json.loads(capsys.readouterr().out)
 
 
@@ -71,7 +71,7 @@ def test_a_changed_deadline_of_a_field_is_copied(source, node, capsys):
     url, words = f"redis://127.0.0.1:{source[1]}", ("FIELDS", 1, "f")
     imported(url, node, capsys)
     node.client().execute_command("HPEXPIREAT", "session", YEAR_2100_MS, *words)
-    assert imported(url, node, capsys)["copied"] == 1
+    assert imported(url, node, capsys, delete=True, all_databases=True)["copied"] == 1
     assert node.client().execute_command("HPEXPIRETIME", "session", *words) == [YEAR_2100_MS + 7]
 
 

@@ -32,10 +32,10 @@ def test_delete_removes_what_the_source_no_longer_has(is_file, node, tmp_path, c
         source.delete("finished")
         source.function_delete("dropped")
         redis.Redis(port=source.port, db=3).flushdb()
-        assert "deleted" not in imported(url(node)) and client.exists("finished")
+        assert "deleted" not in imported(url(node), merge=True) and client.exists("finished")
         assert imported(url(node), 0, delete=True)["deleted"] == 1
         assert node.client(db=3).dbsize() == 1 and len(client.function_list()) == 2
-        assert imported(url(node), delete=True)["deleted"] == 1
+        assert imported(url(node), delete=True, all_databases=True)["deleted"] == 1
         assert observed(node.port) == observed(source.port) and len(client.function_list()) == 1
 
 

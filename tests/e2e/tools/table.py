@@ -31,7 +31,7 @@ ROWS = {
     "repair --accept-loss": Row("--at {at}", (0, "no node waits"), (0, "{last} was not asked")),
     "scrub": Row("--at {at}", (0, "on 3 nodes"), (2, "on 2 nodes.*{last} was not checked: " + REFUSED)),
     "reclaim": Row("--at {at}", (0, "on 3 nodes"), (2, "on 2 nodes.*{last} was not reached: " + REFUSED)),
-    "import": Row("{inputs}/dump.rdb --to {url} --json", (0, '"complete": true')),
+    "import": Row("{inputs}/dump.rdb --to {url} --merge --json", (0, '"complete": true')),
     "import --follow": Row("{redis} --start-over --switch --to {url}/3 --db 0", (0, "switch")),
     "restore": Row("{inputs}/backups --to {url}", (0, f"{KEYS} keys of")),
     "export": Row("{new} --match key:* --from {url}", (0, f"{KEYS} keys are in")),

@@ -1,7 +1,8 @@
 """When an import may empty the target's databases. Everything that it refuses is allowed by --start-over.
 
     before the first snapshot    if they have keys, it needs --delete. That is not enough with --switch, or if
-                                 an import from this source has ended there: applications may use them now
+                                 an import from this source has ended there: applications may use them now.
+                                 Any database but 0 must also be named
     before a later one           it needs the same source or --delete. A source that has lost most of its keys
                                  together with its history, as in a restart, is not copied: the target may be
                                  all that is left
@@ -15,17 +16,20 @@ from resp_kv.cli.transfer.follow.source.shards import Source
 from resp_kv.cli.transfer.follow.target import marks
 from resp_kv.cli.transfer.follow.target.databases import Databases
 from resp_kv.cli.transfer.follow.target.lease import State
+from resp_kv.cli.transfer.target_keys import NAME_A_DATABASE
 
 START_OVER = "To delete them and copy the source again, add --start-over"
 
 
 @dataclass(frozen=True)
 class Options:
-    """The flags of the command. `start_over` includes `delete`."""
+    """The flags of the command. `start_over` includes `delete`, and `names_databases` says that it has
+    --db or --all-databases."""
 
     delete: bool
     switch: bool
     start_over: bool
+    names_databases: bool
 
 
 class Replacement:
@@ -57,7 +61,7 @@ class Replacement:
             return
         marked = marks.marked_databases(self.target.nodes, self.source.server.name, self.source.replids())
         for number in numbers:
-            if options.delete and not options.switch and number not in marked:
+            if options.delete and not options.switch and number not in marked and self.is_named(number):
                 continue
             if not (count := self.target.count_keys(number, has_markers=False)):
                 continue
@@ -68,8 +72,17 @@ class Replacement:
             if options.switch:
                 raise Failure(f"there is no import to switch, and {keys} that applications may use. Nothing "
                               f"was changed. {START_OVER}")
+            if options.delete:
+                raise Failure(f"{keys}, and --delete changes only the databases that you name. Nothing was "
+                              f"changed. {NAME_A_DATABASE}")
             raise Failure(f"{keys}, and --follow makes it a copy of the source's. Add --delete to replace "
                           "them, or follow only another database with --db")
+
+    def is_named(self, number: int) -> bool:
+        if self.options.names_databases or self.target.nodes.server.database is not None:
+            return True
+        source = self.source.server
+        return number == 0 and source.database is None and (source.databases() or [0])[0] == 0
 
     def check_loss(self, state: State) -> None:
         there = self.source.count_keys([number for number, _ in state.databases])

@@ -13,6 +13,7 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.files.data_folders import check_own
 from resp_kv.cli.files.healing_note import Healing, last_healing, note_healing
 from resp_kv.cli.output import say, shell_word, tell
+from resp_kv.shell.rollback.restored import mark_if_checkpoint
 from resp_kv.shell.storage.keeping_disk import KeepingDisk
 
 DOCUMENT = "cluster.json"
@@ -61,6 +62,7 @@ def _restamped(directory, moment_ms):
 
 def _disk(directory):
     """Opening the engine flushes the log, which the next backup may want. The node trims what is kept."""
+    mark_if_checkpoint(str(directory))
     disk = KeepingDisk(str(directory), 0)
     disk.keeps_all = True
     return disk

@@ -51,6 +51,7 @@ from resp_kv.shell.member_folder import refuse_member
 from resp_kv.shell.memory import make_threads_frugal, settle_memory
 from resp_kv.shell.periodic import until_next
 from resp_kv.shell.preflight import CannotStart, bind_to_path, bound, cannot_listen
+from resp_kv.shell.rollback.restored import mark_if_checkpoint
 from resp_kv.shell.signals import Signals
 from resp_kv.shell.sizing.governor import Governor
 from resp_kv.shell.sizing.limits import SystemLimits
@@ -228,6 +229,7 @@ class Server:
         import_module("zstandard")
         began = time.monotonic()
         set_aside.move_files(self.directory)
+        mark_if_checkpoint(self.directory)
         disk = KeepingDisk(self.directory, self.config.get("log-keep-bytes"))
         # Without the time: all that comes here has a stamp, and a wrong system clock must leave no trace.
         self.engine_options = engine_options(self.config, total_bytes(self.directory))

@@ -74,6 +74,8 @@ def test_a_flushall_is_undone_in_place_and_the_old_folder_is_refused(cluster, tm
     cluster.start(1)
     absent.start()
     eventually(lambda: "belongs to cluster" in absent.log)
+    run("repair", "--accept-loss", *at(cluster))
+    eventually(lambda: has_caught_up(cluster[0]) and has_caught_up(cluster[1]))
     assert_holds(cluster[1].client, b"wanted", 2)
     assert "does not belong to this cluster" in run("backup", tmp_path / "others", *at(cluster))
 

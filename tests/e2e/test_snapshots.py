@@ -11,10 +11,12 @@ import redis
 from resp_kv.shell.identity import Identity
 from resp_kv.shell.rollback.heard import FILE as HEARD_FILE
 from resp_kv.shell.rollback.heard import positions_in
+from resp_kv.shell.storage import own_files
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.conftest import long_cases
 from tests.e2e.power_cut import PowerCut, reboot
 from tests.e2e.server import eventually
+from tests.e2e.test_backup import run
 from tests.e2e.test_power_cuts import KEYS, SUSPECT, has_caught_up, take_locks
 
 OLDER_COPY = f"its folder is an older copy, so this node {SUSPECT}"
@@ -160,6 +162,70 @@ def test_any_of_five_nodes_is_a_witness_and_one_that_comes_later_causes_no_secon
         cluster.mend()
         eventually(lambda: has_caught_up(cluster[RESTORED]))
         assert cluster[RESTORED].log.count("starting again") == 1
+
+
+def restore_from_backup(cluster, folder):
+    run("backup", folder, "--at", f"127.0.0.1:{cluster[0].port}")
+    return lambda node: run("restore", folder, node.data, "--node", f"127.0.0.1:{node.port}")
+
+
+def restore_from_checkpoint(cluster, folder):
+    for node in cluster.nodes:
+        node.client().save()
+        shutil.copytree(node.data / "checkpoint", folder / str(node.port))
+    return lambda node: (folder / str(node.port)).rename(node.data)
+
+
+@pytest.mark.parametrize("prepare", [restore_from_backup, *long_cases(restore_from_checkpoint)])
+def test_a_restored_folder_waits_although_no_witness_is_reachable(cluster, tmp_path, prepare):
+    restore, node = prepare(cluster, tmp_path / "copies"), cluster[RESTORED]
+    stop_the_stale_node(cluster)
+    assert take_locks(node, 0) == len(KEYS)
+    cluster.kill(WITNESS)
+    cluster.kill(RESTORED)
+    shutil.rmtree(node.data)
+    (cluster[STALE].data / HEARD_FILE).unlink()        # it may have heard a report after the copy
+    restore(node)
+    node.start()
+    cluster[STALE].start()
+    eventually(lambda: node.client().info("cluster").get("repair_partitions_held_up") == 32)
+    with pytest.raises(redis.ResponseError):
+        cluster[STALE].client().set(KEYS[0], "mine", nx=True)
+    cluster[WITNESS].start()
+    await_suspect_start(node)
+    cluster.mend()
+    eventually(lambda: has_caught_up(node))
+    assert [take_locks(cluster[number], 0) for number in (RESTORED, STALE)] == [0, 0]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("prepare", [restore_from_backup, restore_from_checkpoint])
+def test_a_cluster_that_is_restored_entirely_serves_and_changes_its_topology(cluster, tmp_path, prepare):
+    assert take_locks(cluster[0], 0) == len(KEYS)
+    restore = prepare(cluster, tmp_path / "copies")
+    cluster[0].client().flushall()
+    for node in cluster.nodes:
+        node.kill()
+        shutil.rmtree(node.data)
+    for node in cluster.nodes:
+        restore(node)
+    cluster.mend()
+    assert take_locks(cluster[0], 0) == 0
+    eventually(lambda: all(map(has_caught_up, cluster.nodes)))
+    address = f"127.0.0.1:{cluster[0].port}"
+    run("cluster", "weight", address, 2, "--watch", "--at", address)
+    cluster.kill(WITNESS)
+    assert take_locks(cluster[STALE], 0) == 0
+
+
+def test_a_checkpoint_stays_marked_when_a_tool_opens_it(make_node, tmp_path):
+    node = make_node("--cluster-enabled", "yes", *FEW_PARTITIONS)
+    take_locks(node, 0)
+    node.client().save()
+    run("check", node.data / "checkpoint", "--salvage", tmp_path / "salvaged")
+    run("clock", node.data / "checkpoint")
+    for folder in tmp_path / "salvaged", node.data / "checkpoint":
+        assert (folder / own_files.UNSYNCED_FILE).read_bytes() == own_files.RESTORED
 
 
 def test_two_of_three_serve_without_suspicion_after_all_have_lost_power(cluster):

@@ -17,6 +17,7 @@ from engine.rescue.roll_forward import roll_forward
 from resp_kv.cli.backups.absent import make_empty_member, move_to_cluster, shut_out_old_folders
 from resp_kv.cli.backups.manifest import addresses_of, facts_about, file_of, newest, warning_about
 from resp_kv.cli.backups.periods import files_for
+from resp_kv.cli.backups.points import Point
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.files.staging import staged
 from resp_kv.cli.local.layout import Layout, Place, write
@@ -24,10 +25,13 @@ from resp_kv.cli.local.node import ADDRESS
 from resp_kv.cli.output import progress, shell_word, tell
 from resp_kv.cli.running.status import by_address
 from resp_kv.shell.identity import Identity, IdentityError
+from resp_kv.shell.rollback.restored import mark_restored
 from resp_kv.shell.storage.keeping_disk import segments_in
 
 IN_PLACE = ("\nRestore every member with the same --name or --time, also a missing one: it starts empty, and "
             "is refilled from the others. The restored cluster refuses the data folders of the original one.")
+CATCHING_UP = ("\nThe node counts once it has caught up with all other replicas. If one of them is gone for "
+               "good, run resp-kv repair --accept-loss.")
 
 
 def restore(target, point, folder: Path, address, port, as_json):
@@ -37,16 +41,17 @@ def restore(target, point, folder: Path, address, port, as_json):
     with staged(folder) as stage:
         if alone:
             fetch_node(target, point, node, stage)
-            if not is_cluster:
+            if is_cluster:
+                prepare_member(stage, point)
+            else:
                 give_new_id(stage)
-            elif point.absent:
-                shut_out_old_folders(stage, point.hlc)
         else:
             fetch_cluster(target, point, stage, port)
     command = f"resp-kv {'serve' if alone else 'local'} --dir {shell_word(folder)}"
     mode = ", which has cluster-standalone yes" if point.log.get("standalone") else ""
     besides = f" ... (with the configuration of {address}{mode})" if alone and is_cluster else ""
     warning = warning_about(point.absent) + (IN_PLACE if alone and point.absent else "")
+    warning += CATCHING_UP if alone and is_cluster else ""
     tell(as_json, {"name": point.name, "folder": str(folder)} | facts_about(point.absent),
          f"{point.name} is in {folder}; start it with:\n  {command}{besides}{warning}")
 
@@ -97,6 +102,16 @@ def node_at(point, address):
 
 def with_id(backup, node_id):
     return next(node for node in backup["nodes"] if node["node_id"] == node_id)
+
+
+def prepare_member(folder: Path, point: Point) -> None:
+    """Keep a member's folder from counting beside newer ones. Raises Failure."""
+    try:
+        if point.absent:
+            shut_out_old_folders(folder, point.hlc)
+        mark_restored(folder)
+    except OSError as error:
+        raise Failure(f"cannot write {folder}: {error}") from None
 
 
 def give_new_id(folder):

@@ -12,6 +12,7 @@ from engine.rescue.salvage import Loss
 from resp_kv.member.users.saved import FILE as USERS_FILE
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 from resp_kv.shell.identity import Identity, IdentityError
+from resp_kv.shell.rollback.restored import is_checkpoint_of_member, mark_restored
 from resp_kv.shell.rollback.runs import forget_runs
 from resp_kv.shell.storage.own_files import SALVAGED, SMALL_FILES, SUPERBLOCK_FILE, UNSYNCED_FILE
 from resp_kv.shell.storage.roots import delete_roots
@@ -29,6 +30,8 @@ def copy_small_files(source: Path, target: Path) -> list[Loss]:
             lost.append(Loss(str(source / name), 0, 0, f"it cannot be read: {error.strerror}"))
         else:
             (target / name).write_bytes(content)
+    if is_checkpoint_of_member(source):
+        mark_restored(target)
     if (file := target / IDENTITY_FILE).exists():
         try:
             begin_history(target)

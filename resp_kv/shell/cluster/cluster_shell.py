@@ -101,6 +101,8 @@ class ClusterShell(Events):
         write of this process. Raises OSError, DocumentError."""
         config, votes = self.config, self.stored_votes()       # (may rename the disk)
         self.unsynced = UnsyncedFile(self.server)
+        if self.unsynced.is_restored:      # it may have got further partitions since
+            self.note_lost_disk()
         self.holdings = Holdings(self.environment.keeper)
         self.cluster_node = ClusterNode(
             self.environment, self.own_member(), self.identity.generation, self.options(),
@@ -414,12 +416,15 @@ class ClusterShell(Events):
             self.identity.rename_disk()
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(self.path_of(LEASE_LIMIT_FILE))
-            with contextlib.suppress(StoreError):
-                self.environment.store.has_room_to_remove()
-                note_lost_disk(self.environment.store, self.environment.clock)
+            self.note_lost_disk()
             self.unsynced.note_rollback()
         except OSError as error:
             log.error("cannot note that the folder is an older copy: %s", error)
+
+    def note_lost_disk(self):
+        with contextlib.suppress(StoreError):
+            self.environment.store.has_room_to_remove()
+            note_lost_disk(self.environment.store, self.environment.clock)
 
     def on_outdone(self, generation):
         self.identity.outdo(generation)

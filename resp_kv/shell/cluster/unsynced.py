@@ -6,7 +6,7 @@ file system's superblock, or by a failed fsync.
     no file            all that was acknowledged is synced: after a clean stop, or with `appendfsync always`
     this boot's id     some of it may be in the kernel's hands only
     anything else      the start is suspect. A failed fsync empties the file, which needs no fsync itself.
-                       A salvage and a rollback (shell/rollback/guard.py) write their names into it
+                       A salvage, a restore and a rollback (shell/rollback/) write their names into it
 
 A file system that has shut down lets nobody empty the file. So a second file names the superblock that holds
 the unsynced writes (shell/superblock.py), and a start under another superblock is suspect as well.
@@ -22,7 +22,13 @@ import secrets
 from typing import Any
 
 from resp_kv.shell.durable_file import read_file, replace_file
-from resp_kv.shell.storage.own_files import ROLLED_BACK, SALVAGED, SUPERBLOCK_FILE, UNSYNCED_FILE
+from resp_kv.shell.storage.own_files import (
+    RESTORED,
+    ROLLED_BACK,
+    SALVAGED,
+    SUPERBLOCK_FILE,
+    UNSYNCED_FILE,
+)
 from resp_kv.shell.superblock import superblock_id
 
 log = logging.getLogger("resp_kv.cluster")
@@ -30,7 +36,7 @@ log = logging.getLogger("resp_kv.cluster")
 BOOT_ID_PATH = "/proc/sys/kernel/random/boot_id"
 LOOK_S = 0.05
 CAUSES = {b"": "an fsync has failed", SALVAGED: "its folder was salvaged",
-          ROLLED_BACK: "its folder is an older copy"}
+          ROLLED_BACK: "its folder is an older copy", RESTORED: "its folder is from a backup or a checkpoint"}
 
 
 def boot_id() -> bytes:
@@ -61,6 +67,7 @@ class UnsyncedFile:
         self.superblock_id = superblock_id(server.directory)
         cause = self.cause_of_suspicion()
         self.is_suspect = bool(cause)
+        self.is_restored = cause == CAUSES[RESTORED]
         self.is_rolled_back = False        # only the next start deals with that
         self.unsynced_position = 0         # up to there the log may have been acknowledged without a sync
         if self.is_suspect:

@@ -41,7 +41,9 @@ class RollbackGuard:
 
     def __init__(self, shell: Any, recovered_sequence: int) -> None:
         self.shell, self.engine, self.driver = shell, shell.server.engine, shell.driver
-        self.runs = Runs(shell.directory, shell.generation, recovered_sequence, shell.unsynced.is_suspect)
+        # A restored folder has yet to give up its generation and its votes, if a witness turns up.
+        is_settled = shell.unsynced.is_suspect and not shell.unsynced.is_restored
+        self.runs = Runs(shell.directory, shell.generation, recovered_sequence, is_settled)
         self.heard = HeardPositions(shell.directory, shell.loop, shell.environment.keeper.pool)
         self.inquiry = Inquiry(self.other_members)
         self.safe_sequence = self.reported_sequence = recovered_sequence

@@ -33,6 +33,7 @@ HOLDINGS_FILE = "kv-holdings"          # see shell/cluster/holdings.py
 UNSYNCED_FILE = "kv-unsynced"          # see shell/cluster/unsynced.py
 SALVAGED = b"salvaged\n"               # its content in a member's folder that was salvaged with losses
 ROLLED_BACK = b"rolled back\n"         # and in one that has turned out to be an older copy
+RESTORED = b"restored\n"               # and in one from a backup or a checkpoint
 SUPERBLOCK_FILE = "kv-superblock"      # see shell/cluster/unsynced.py
 SENT_AWAY = "sent-away"                # a tool has asked the node to leave; see cli/departure.py
 SMALL_FILES = (IDENTITY_FILE, DOCUMENT_FILE, VOTES_FILE, LIBRARY_FILE)

@@ -7,7 +7,7 @@ from pathlib import Path
 from tests.e2e import forking
 from tests.e2e.following.harness import three_nodes
 from tests.e2e.round_trips.observing import DATABASES, ask, snapshot
-from tests.e2e.server import Node
+from tests.e2e.server import Node, eventually
 
 KINDS = ("node", "cluster", "standalone")
 OPTIONS = ("--maxmemory", "256mb", "--log-keep-bytes", "1gb", "--databases", str(len(DATABASES)))
@@ -63,6 +63,9 @@ class Deployment:
         for node in self.nodes:
             self.tool("restore", *words, node.folder / name, "--node", address_of(node))
         self.run_on(name)
+        if self.cluster:
+            eventually(lambda: all(node.client().info("cluster").get("repair_partitions_refilling") == 0
+                                   for node in self.nodes))
 
     def kill(self):
         self.running = None

@@ -59,11 +59,12 @@ def unblamed(settings, problems):
 
 def obstacles(config):
     """What `serve` finds after it has read the directives."""
+    count = 1
     try:
-        processes.wanted(config)
+        count = processes.wanted(config)
     except Failure as failure:
         yield str(failure)
-    yield from forecast.obstacles(config)
+    yield from forecast.obstacles(config, count)
 
 
 def counts(setting, notes):

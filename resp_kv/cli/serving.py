@@ -48,7 +48,7 @@ def serve(arguments: list[str]) -> None:
     run = partial(processes.run, count=count) if count > 1 else partial(_server(), piped=piped, place=place)
     notes = config.notes + (config.warnings(count) if place is None else [])     # once for all processes
     if is_trial:
-        return _try_files(config, notes)
+        return _try_files(config, count, notes)
     try:
         start_logging(config)
     except OSError as error:
@@ -56,7 +56,7 @@ def serve(arguments: list[str]) -> None:
     for note in notes:
         log.warning("%s", note)
     try:
-        preflight.check(config)
+        preflight.check(config, count)
         status = run(config)
     except preflight.CannotStart as error:
         if config.get("logfile"):
@@ -87,8 +87,8 @@ def _configuration(arguments, is_trial):
         raise Failure(error) from None
 
 
-def _try_files(config, notes):
-    if problems := [*forecast.obstacles(config), *date_problems(needed_certificates(config.get)),
+def _try_files(config, count, notes):
+    if problems := [*forecast.obstacles(config, count), *date_problems(needed_certificates(config.get)),
                     *rehearsal.lost_secrets(config), *rehearsal.older_cluster(config)]:
         raise Failure("\n".join(problems))
     for note in notes:

@@ -18,6 +18,7 @@ from resp_kv.config.addresses import (
 )
 from resp_kv.config.choices import Choices
 from resp_kv.config.kinds import Copies, Level, Password
+from resp_kv.config.secrets import NO_SECRET
 
 PORT_MAX = 65_535
 SECRET_CHARACTERS_MIN = 32       # whoever answers at a member's address may try secrets at home
@@ -37,11 +38,12 @@ def contradictions(values):
         yield "requirepass", "is still the one of the sample file: choose a password"
     if values["cluster-standalone"] and len(values["cluster-whole-databases"]) < DATABASE_COUNT:
         yield "cluster-whole-databases", "cannot leave out a database with cluster-standalone yes: remove it"
+    old_secret = values["cluster-old-secret"]
     if values["cluster-enabled"]:
-        yield from _strangers(values["cluster-secret"], values["bind"])
-    if 0 < len(values["cluster-old-secret"]) < SECRET_CHARACTERS_MIN:
+        yield from _strangers(values["cluster-secret"], old_secret, values["bind"])
+    if 0 < len(old_secret) < SECRET_CHARACTERS_MIN and old_secret != NO_SECRET:
         yield "cluster-old-secret", f"must have {SECRET_CHARACTERS_MIN} characters or more, like every secret"
-    elif values["cluster-old-secret"] and not values["cluster-secret"]:
+    elif old_secret and not values["cluster-secret"]:
         yield "cluster-old-secret", f"needs a new cluster-secret beside it: {MAKE_A_SECRET}"
 
 
@@ -150,7 +152,7 @@ def _addresses(hosts):
             yield "bind", f"names {host} beside ::*, which covers it"
 
 
-def _strangers(secret, bind):
+def _strangers(secret, old_secret, bind):
     """Whoever is let in on the port between nodes may read and change everything."""
     others = [word for word in bind if not is_loopback(plain_address(word))]
     if secret.startswith(PLACEHOLDER):
@@ -162,3 +164,7 @@ def _strangers(secret, bind):
         yield "cluster-secret", (
             f"is missing: with bind {others[0]} other machines reach the port between nodes, and whoever "
             f"does could read and change everything; {MAKE_A_SECRET}, or bind to 127.0.0.1 alone")
+    elif others and old_secret == NO_SECRET:
+        yield "cluster-old-secret", (
+            f"{NO_SECRET} lets in nodes without a secret, and with bind {others[0]} those of other machines: "
+            "bind to 127.0.0.1 alone until it is removed")

@@ -379,11 +379,12 @@ cluster("cluster-seeds", Addresses(), "",
         "empty directory, of members of a cluster that it is to join.", ours=True, needs=CLUSTER)
 cluster("cluster-secret", Secret(), "",
         "Text of 32 characters or more that every node of the cluster must know to be let in. Empty: any "
-        "process of this machine is, and no other machine; then `bind` must name loopback addresses only.",
+        "process of this machine is, and no other machine; then `bind` must name loopback addresses only, "
+        "and clients must need no login.",
         ours=True, needs=CLUSTER)
 cluster("cluster-old-secret", Secret(), "",
         "The former cluster-secret, while it is being replaced node by node: nodes that have either one are "
-        "let in. Remove it afterwards.", ours=True, needs=CLUSTER)
+        "let in. `none` stands for a cluster that had no secret. Remove it afterwards.", ours=True, needs=CLUSTER)
 cluster("cluster-port", Integer(0, 65535), "0", "Bus port; 0 is the client port plus 10000.", needs=CLUSTER)
 cluster("cluster-client-port", Integer(0, 65535), "0",
         "Port for cluster clients, on the addresses of `bind`. The map of slots and MOVED name it, and the "

@@ -9,6 +9,7 @@ SECRET = frozenset(
     "cluster-old-secret cluster-secret masterauth primaryauth requirepass sentinel-requirepass "
     "tls-client-key-file-pass tls-key-file-pass user".split())
 REDACTED = "(redacted)"
+NO_SECRET = "none"                 # as cluster-old-secret: the cluster is gaining its first one
 
 
 def shown(setting) -> str:

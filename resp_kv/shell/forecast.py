@@ -17,10 +17,10 @@ from resp_kv.shell.users.start import check_users
 from resp_kv.users.users import UsersError
 
 
-def obstacles(config: Config) -> Iterator[str]:
+def obstacles(config: Config, processes: int = 1) -> Iterator[str]:
     """Yield a sentence for each. Ports that are in use are left to `ports_in_use`."""
     try:
-        check_users(config)
+        check_users(config, processes)
     except UsersError as error:
         yield from str(error).splitlines()
     try:

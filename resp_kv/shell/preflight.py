@@ -38,9 +38,9 @@ class PortInUse(CannotStart):
     pass
 
 
-def check(config):
+def check(config, processes=1):
     """Users, certificates, ports and folder; CannotStart."""
-    check_files(config)
+    check_files(config, processes)
     if reason := why_unfit(config):
         raise CannotStart(reason)
     if config.get("cluster-enabled"):
@@ -62,10 +62,10 @@ def why_unfit(config):
     return why_unfinished(folder) or too_new(folder) or why_of_redis(folder, config.get("dbfilename"))
 
 
-def check_files(config):
+def check_files(config, processes):
     """Users, certificates and the announced place, which can be tried beside a running node; CannotStart."""
     try:
-        check_users(config)
+        check_users(config, processes)
         contexts(config.get)
     except (UsersError, ValueError) as error:
         raise CannotStart(error) from None

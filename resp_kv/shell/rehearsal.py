@@ -17,7 +17,8 @@ OPTION = "--test-config"
 TIMEOUT_S = 60
 SECRETS_VARIABLE = "RESP_KV_SECRETS_IN_USE"        # their digests, for the trial
 CUT_OFF = ("other nodes still use a cluster-secret that this configuration lacks, so they would refuse this "
-           "node. Keep it as cluster-old-secret until all nodes have the new one (docs/security.md)")
+           "node. Keep it as cluster-old-secret, or write `none` there if they have none, until all nodes "
+           "have the new one (docs/security.md)")
 
 
 async def rehearse(piped, secrets=()):

@@ -126,6 +126,7 @@ class Users:
                     wanted.apply(rule)
             except RuleError as error:
                 raise UsersError(f"Error in ACL SETUSER modifier '{shown(rule)}': {error}") from None
+        self.check_bus(self.by_name | {name: wanted})
         for removal in repeated:
             self.removed_elsewhere.remove(removal)
         if user is None:
@@ -185,10 +186,19 @@ class Users:
         return user is not None
 
     def set_password(self, digest):
-        """CONFIG SET requirepass."""
+        """CONFIG SET requirepass. Raises ValueError; then nothing has changed."""
         wanted = self.default.copy()
         give_password(wanted, digest)
+        try:
+            self.check_bus(self.by_name | {DEFAULT: wanted})
+        except UsersError as error:
+            raise ValueError(error) from None
         self.become(self.default, wanted)
+
+    def check_bus(self, wanted):
+        """Raise UsersError if {name: User} would bring the first login to a node that has no secret."""
+        if gaps.has_open_bus(self.config) and gaps.needs_login(wanted) and not gaps.needs_login(self.by_name):
+            raise UsersError(gaps.OPEN_BUS)
 
     # -- files --------------------------------------------------------------------------------
 
@@ -204,6 +214,7 @@ class Users:
         users = {DEFAULT: self.first_default()} | files.from_file(text, path, self.new)
         if gap := gaps.overridden_password(self.config, users[DEFAULT], path):
             raise UsersError(gap)
+        self.check_bus(users)
 
     def replace(self, users):
         users = {DEFAULT: self.first_default()} | users
@@ -232,7 +243,7 @@ class Users:
 
     @property
     def password_for_configuration(self):
-        """The hash that CONFIG REWRITE writes as requirepass: none that its line for `default` contradicts."""
+        """The hash that CONFIG REWRITE writes as requirepass, unless its line for `default` contradicts."""
         digest = self.config.get("requirepass")
         return digest if self.config.get("aclfile") or gaps.agrees(self.default, digest) else ""
 

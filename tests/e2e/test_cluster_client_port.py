@@ -11,7 +11,7 @@ import redis
 
 from resp_kv.client import Client
 from tests.e2e.certificates import make_certificates, needs_openssl, tls_options
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import SECRET, Cluster
 from tests.e2e.server import eventually, read_to_end
 from tests.e2e.test_backup import run
 from tests.e2e.test_tls import options_of
@@ -93,7 +93,7 @@ def test_the_others_hear_of_another_port(mixed):
 def test_users_and_limits_apply(make_node):
     port = free_port()
     node = make_node("--cluster-enabled", "yes", "--cluster-client-port", str(port),
-                     "--requirepass", "secret")
+                     "--requirepass", "secret", "--cluster-secret", SECRET)
     admin, link = node.client(password="secret"), Link(port)
     admin.execute_command("ACL SETUSER reader on >word ~* +get")
     assert link.ask(b"GET", b"a").startswith(b"-NOAUTH")

@@ -11,7 +11,7 @@ import pytest
 
 from tests.e2e.bad_disk import BadDisk
 from tests.e2e.certificates import make_certificates, needs_openssl, tls_options
-from tests.e2e.cluster import FEW_PARTITIONS, Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, SECRET, Cluster
 from tests.e2e.server import eventually
 from tests.e2e.test_dead_data import fill, reclaim
 from tests.e2e.two_servers import free_port
@@ -202,7 +202,8 @@ def test_the_page_while_a_node_dies_and_another_joins(browser, tmp_path, joins):
 
 @pytest.mark.slow
 def test_the_page_says_what_its_user_may_not_see(browser, make_page):
-    node, console = make_page("--cluster-enabled", "yes", "--requirepass", "secret")
+    node, console = make_page("--cluster-enabled", "yes", "--requirepass", "secret",
+                              "--cluster-secret", SECRET)
     node.client(password="secret").execute_command("ACL SETUSER ops on >word ~* +@all -@admin")
     page = browser.new_page(http_credentials={"username": "ops", "password": "word"})
     page.goto(console.url)

@@ -76,6 +76,7 @@ ONLY_PASSED_ON = {
     "shell/server.py": "the stored keys are numbered for a later cluster, which no client can see",
     "shell/sockets/driver.pyx": "it names the listener",
     "shell/users/sources.py": "it checks the users' levels",
+    "users/gaps.py": "it asks for cluster-enabled first",
     "users/levels.py": "KV.CONSISTENCY shows the levels",
     "users/missing.py": "it checks the users' names",
     "users/users.py": "only members hear of passwords that were removed elsewhere",

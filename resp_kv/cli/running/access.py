@@ -90,7 +90,7 @@ def of_secret(node: Node) -> Iterator[Remark]:
         yield not lets_strangers_in(node), (
             f"{address} has no cluster-secret, so any process on its machine"
             f"{' with a client certificate' * has_certificates} can join the cluster: give all nodes the "
-            "same one, from `openssl rand -hex 32`")
+            "same one (docs/security.md)")
     if settings.get("cluster-old-secret"):
         yield True, (f"{address} still lets in whoever has the old cluster secret: once all nodes have the "
                      "new one, remove cluster-old-secret and restart them")

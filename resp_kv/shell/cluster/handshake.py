@@ -24,7 +24,7 @@ link has the newest that both have. A member's oldest is the version of its clus
 refused even if it knows newer ones. Fields that a later release adds to `who` are proved, and ignored.
 
 While the secret is being replaced, a node has two. As an opener it sends a proof under each, and the acceptor
-goes on with the newer one that fits.
+goes on with the newer one that fits. A cluster that gains its first secret has the empty one as the older.
 
 An opener whose hello has `"channel": true` wants a channel (shell/busy/channels.py) instead of a link. The
 roles in both proofs then say so, and each side derives the keys of the channel like a proof. With
@@ -49,6 +49,7 @@ from cluster.members.gossip_format import GENERATION_MAX
 from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.placement.document import is_id
 from cluster.placement.member import is_number
+from resp_kv.config.secrets import NO_SECRET
 from resp_kv.shell.rollback.runs import RUN_ID_MAX, Position
 
 PROTOCOL, PROTOCOL_MIN = 15, 15
@@ -222,6 +223,8 @@ class Greeting:
 
 def accepted_secrets(secret: bytes, old_secret: bytes) -> tuple[bytes, ...]:
     """Return the secrets with which a node lets others in, the newer one first."""
+    if old_secret == NO_SECRET.encode():
+        return secret, b""
     return (secret, old_secret) if old_secret else (secret,)
 
 

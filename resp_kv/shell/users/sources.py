@@ -123,7 +123,7 @@ class UserSources:
 
     def write(self, values: Values, *, users: bool, requirepass: bool) -> None:
         """Write what was saved of `values` to where this node keeps it. Raises CommandError, UsersError."""
-        wanted, has_aclfile = self.users_of(values), bool(self.config.get("aclfile"))
+        wanted, has_aclfile = users_of(values, self.commands), bool(self.config.get("aclfile"))
         if has_aclfile and users:
             save_users(self.config, wanted.as_file)
             self.acl_text = read_users(self.config)
@@ -142,13 +142,6 @@ class UserSources:
         if levels != self.levels:
             self.config.rewrite_one(DIRECTIVE, levels)
             self.read_levels()
-
-    def users_of(self, values: Values) -> Any:
-        users = Users(config_with("".join(values.get(REQUIREPASS, ())), []), self.commands, {}, None)
-        for name in names_in(values):
-            if login := values.get(LOGIN + name):
-                users.define(as_bytes(name), map(as_bytes, login + values.get(RIGHTS + name, ())))
-        return users
 
     def read_configuration(self) -> None:
         """The command line and included files may override what was written. Raises UsersError."""
@@ -187,6 +180,15 @@ class UserSources:
                 found += [one for one in included if one.path == setting.path]
                 included = [one for one in included if one.path != setting.path]
         return [*included, *found]
+
+
+def users_of(values: Values, commands: Any) -> Any:
+    """Return the Users that shared values describe. `commands` is the command table."""
+    users = Users(config_with("".join(values.get(REQUIREPASS, ())), []), commands, {}, None)
+    for name in names_in(values):
+        if login := values.get(LOGIN + name):
+            users.define(as_bytes(name), map(as_bytes, login + values.get(RIGHTS + name, ())))
+    return users
 
 
 def directives_of(key: str) -> tuple[str, ...]:

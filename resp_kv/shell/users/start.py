@@ -1,4 +1,4 @@
-"""Whether a node may start with its users: those of the operator's files, and the shared ones that it saved."""
+"""Whether a node may start with its users: those of the operator's files, and the saved shared ones."""
 
 import json
 import os
@@ -10,6 +10,7 @@ from resp_kv.config import user_lines
 from resp_kv.shell.durable_file import read_file
 from resp_kv.shell.folder_version import has_topology
 from resp_kv.shell.user_file import read_users
+from resp_kv.shell.users.sources import users_of
 from resp_kv.users import gaps
 from resp_kv.users.users import Users, UsersError
 from resp_kv.users.versions import (
@@ -23,12 +24,17 @@ from resp_kv.users.versions import (
 )
 
 
-def check_users(config: Any) -> None:
-    """Raises UsersError."""
-    users = Users(config, commands.load(), {}, partial(read_users, config))
+def check_users(config: Any, processes: int) -> None:
+    """Raises UsersError. Several `processes` draw a secret of their own."""
+    table = commands.load()
+    users = Users(config, table, {}, partial(read_users, config))
     saved, known = saved_and_known(config.get("dir"))
     if (gap := gap_in_files(users)) and not is_superseded(values_of(users), saved, known):
         raise UsersError(gap)
+    if processes == 1 and gaps.has_open_bus(config) and (
+            gaps.needs_login(users.by_name) or gaps.needs_certificate(config)
+            or gaps.needs_login(users_of(saved, table).by_name)):
+        raise UsersError(gaps.OPEN_BUS)
 
 
 def gap_in_files(users: Any) -> str:

@@ -1,5 +1,6 @@
 """What an operator can get wrong: one line on standard error, exit code 1, no traceback."""
 
+import json
 import logging
 import os
 import socket
@@ -234,3 +235,23 @@ def test_a_line_for_default_must_not_undo_requirepass(started, tmp_path, conf, a
         assert serve(*arguments) == 0
     else:
         assert words.format(folder=tmp_path) in refusal(*arguments) == refusal(*arguments, "--test-config")
+
+
+@pytest.mark.parametrize("login", [
+    ("--requirepass", "word"), ("--user", "default off"), ("--user", "default on >word +@all"),
+    ("--user", "default on nopass ~* +@read", "--user", "writer on >word ~* +@all")])
+def test_where_clients_log_in_nodes_need_a_secret(started, tmp_path, login):
+    arguments = ("--port", free_port(), "--cluster-port", free_port(), "--dir", tmp_path,
+                 "--cluster-enabled", "yes", *login)
+    for more in (), ("--test-config",):
+        assert refusal(*arguments, *more).startswith("cluster-secret is missing: where clients must log in")
+    serving.serve([*map(str, arguments), "--processes", "2", "--test-config"])
+    assert serve(*arguments, "--cluster-secret", "s" * 32) == 0
+
+
+def test_a_password_that_only_the_shared_users_have_needs_a_secret_too(started, tmp_path):
+    (tmp_path / "cluster.json").touch()
+    (tmp_path / "users.json").write_text(json.dumps(
+        {"baseline": [{}, 1, 1], "saved": {"login default": [2, ["on", "#" + "0" * 64]]}, "sources": {}}))
+    told = refusal("--port", free_port(), "--dir", tmp_path, "--cluster-enabled", "yes")
+    assert told.startswith("cluster-secret is missing")

@@ -37,3 +37,11 @@ def test_a_short_secret_is_none(secret):
 def test_nor_is_one_that_everybody_can_read():
     with pytest.raises(ConfigurationError, match="^cluster-secret is still the one of the sample file"):
         start(cluster_secret="change-me-change-me-change-me-change-me")
+
+
+def test_a_first_secret_is_gained_on_one_machine_only():
+    assert start(cluster_secret=GOOD, cluster_old_secret="none")
+    with pytest.raises(ConfigurationError, match="^cluster-old-secret none lets in nodes without a secret"):
+        start(cluster_secret=GOOD, cluster_old_secret="none", bind="*")
+    with pytest.raises(ConfigurationError, match="^cluster-old-secret needs a new cluster-secret"):
+        start(cluster_old_secret="none")

@@ -212,7 +212,7 @@ def with_secrets(opener, acceptor):
 
 @pytest.mark.parametrize(("one", "other", "used"), [
     ((NEW, OLD), (OLD,), OLD), ((NEW, OLD), (NEW,), NEW), ((NEW, OLD), (NEW, OLD), NEW),
-    ((NEW, OLD), (OTHER, NEW), NEW)])
+    ((NEW, OLD), (OTHER, NEW), NEW), ((NEW, b"none"), (b"",), b""), ((NEW, b"none"), (NEW,), NEW)])
 def test_nodes_meet_while_they_share_a_secret(one, other, used):
     for opener, acceptor in with_secrets(one, other), with_secrets(other, one):
         greet(opener, acceptor)

@@ -25,6 +25,8 @@ from tests.shared_bytes import check_shared_bytes
 # Hundreds of processes start here. Each would compile all modules anew where nothing may be kept.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 sys.dont_write_bytecode = False
+# Many tests begin with a cluster of one node, of this release or of an earlier one that lacks --new-cluster.
+os.environ["RESP_KV_NEW_CLUSTER"] = "yes"
 # A shell's background job ignores SIGINT, and so would the processes that tests interrupt.
 if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)

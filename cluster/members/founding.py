@@ -29,7 +29,8 @@ Two founders with data are refused. Merging would let the later write of each ke
 node remove a key of the other, without anybody being told.
 
 **A founder may be a member that has lost its disk.** It founds nothing while it listens for calls of an
-existing cluster, and never once such a cluster has claimed its address (shell/cluster/callers.py).
+existing cluster, and never once such a cluster has claimed its address (shell/cluster/callers.py). Without
+data and without other founders, it also needs the operator's word, because all members may be out of reach.
 """
 
 import json
@@ -52,6 +53,9 @@ NAMED_MAX = 5                      # founders with data that a refusal lists
 HAS_DATA = ("a node that joins a cluster begins with an empty directory, and this one has data: move the "
             "directory away and start again. To keep its keys, serve that directory without cluster-enabled "
             "and cluster-seeds, and copy them into the cluster with `resp-kv import --merge`")
+NOT_TOLD = ("this node has an empty directory and no other node in cluster-seeds, so it waits for a member "
+            "of its cluster to call. To join a cluster, name a member in cluster-seeds. To found a new one, "
+            "start once with --new-cluster")
 
 
 class Settings(NamedTuple):
@@ -83,6 +87,7 @@ class Founding:
         self.was_member, self.is_prepared, self.databases = False, True, settings.databases
         self.is_listening = False                    # members of an existing cluster may still call
         self.claimed_by = ""                         # the one that knows this address as a member's
+        self.may_found_alone = True                  # even without data
         self.seeds = Seeds(self.me, seeds)
         self.words = {}                              # address -> the last Newcomer from there
 
@@ -103,6 +108,11 @@ class Founding:
         if self.seeds.announced or self.seeds.aliases or len(self.others) != 1:
             return not self.others
         return not self.words and self.seeds.may_be_self(self.others[0])
+
+    def lacks_permission(self):
+        """Return whether nobody has called, and only the operator can know that this node is new."""
+        return not (self.may_found_alone or self.others or self.has_data or self.was_member
+                    or self.is_listening or self.claimed_by)
 
     def plans(self):
         """Return the plan by the seeds as they are spelt, and by the addresses that the founders announce."""
@@ -173,7 +183,7 @@ class Founding:
                     "Nothing was changed. Keep one, and restart the others with empty directories. Unless "
                     "their data is a copy, then serve each old directory without cluster-enabled and "
                     "cluster-seeds, and copy its keys into the cluster with `resp-kv import --merge`")
-        return ""
+        return NOT_TOLD if self.lacks_permission() else ""
 
     def progress(self):
         """Return what the founding waits for, in a sentence."""

@@ -85,7 +85,8 @@ def serve(context: typer.Context,
     Takes a configuration file and directives as redis-server does: the command line wins over the
     file. Example: resp-kv serve my.conf --port 6380 --maxmemory 1gb
 
-    With --test-config it only reads the configuration, and says what is wrong with it.
+    With --test-config it only reads the configuration, and says what is wrong with it. With --new-cluster
+    a node that has no data and no other node in cluster-seeds founds a cluster.
     """
     serving.serve(context.args + ["--json"] * as_json)
 

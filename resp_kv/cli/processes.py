@@ -30,7 +30,7 @@ from resp_kv.cli.pidfd import pidfd_open, send_signal
 from resp_kv.cli.signals import Signals, how_it_ended
 from resp_kv.config.addresses import bus_port
 from resp_kv.config.directives import DIRECTIVES
-from resp_kv.shell import early_signals, pidfile
+from resp_kv.shell import early_signals, new_cluster, pidfile
 from resp_kv.shell.folder_version import is_older
 from resp_kv.shell.logs import open_again
 from resp_kv.shell.processes.start import RECORD_VARIABLE, new_record, place
@@ -175,7 +175,8 @@ class Process:
         self.settings = "\n".join(config.lines(changes(config, folder, number, count))) + "\n"
         self.record = record
         self.environment = os.environ | {PROCESSES_VARIABLE: str(count),
-                                         RECORD_VARIABLE: str(record.descriptor)}
+                                         RECORD_VARIABLE: str(record.descriptor),
+                                         new_cluster.VARIABLE: "yes" if may_found(config) else "no"}
         self.child = self.pidfd = None
         self.due_s = self.began_s = 0.0
         self.wait_s = 0.0
@@ -232,7 +233,7 @@ def changes(config, folder, number, count):
         own["cluster-secret"] = secret(folder)
     own.update({name: config.path_of(name) for name in ("aclfile", "logfile", "unixsocket", *FILES)})
     host = seed_host(config)
-    if not config.get("cluster-seeds") and not (folder / "CURRENT").exists():
+    if may_found(config) and not config.get("cluster-seeds") and not (folder / "CURRENT").exists():
         own["cluster-seeds"] = " ".join([f"{host}:{bus_port(config.get) + other}" for other in range(count)])
     elif number > 1:
         own["cluster-seeds"] = f"{host}:{bus_port(config.get)}"
@@ -243,6 +244,12 @@ def changes(config, folder, number, count):
             if config.get(name):
                 own[name] = str(config.get(name) + number - 1)
     return own
+
+
+def may_found(config):
+    """Return whether the processes may found a cluster among themselves. Without a secret from the operator
+    they are one server, which no other machine is meant to join."""
+    return new_cluster.is_allowed() or not config.get("cluster-secret")
 
 
 def seed_host(config):

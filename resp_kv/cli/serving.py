@@ -18,7 +18,7 @@ from resp_kv.cli.failure import Failure, UsageFailure, told
 from resp_kv.cli.output import say
 from resp_kv.config import config as configuration
 from resp_kv.config.loader import ArgumentError, ConfigurationError, load, standard_input
-from resp_kv.shell import early_signals, forecast, preflight, rehearsal
+from resp_kv.shell import early_signals, forecast, new_cluster, preflight, rehearsal
 from resp_kv.shell.host import RESTART
 from resp_kv.shell.logs import start_logging
 from resp_kv.shell.processes import start
@@ -39,12 +39,15 @@ def serve(arguments: list[str]) -> None:
     if "--json" in arguments:
         arguments = [word for word in arguments if word != "--json"] + ["--log-format", "json"]
     is_trial, piped = rehearsal.OPTION in arguments, None
-    arguments = [word for word in arguments if word != rehearsal.OPTION]
+    is_new = new_cluster.OPTION in arguments
+    arguments = [word for word in arguments if word not in (rehearsal.OPTION, new_cluster.OPTION)]
     if arguments[:1] == ["-"]:
         piped = standard_input()
         sys.stdin = io.StringIO(piped)
     config, place = _configuration(arguments, is_trial)
     count = processes.wanted(config)
+    if is_new:
+        _allow_founding(config, count)
     run = partial(processes.run, count=count) if count > 1 else partial(_server(), piped=piped, place=place)
     notes = config.notes + (config.warnings(count) if place is None else [])     # once for all processes
     if is_trial:
@@ -84,6 +87,13 @@ def _configuration(arguments, is_trial):
     except ArgumentError as error:
         raise UsageFailure(error) from None
     except (ConfigurationError, OSError) as error:
+        raise Failure(error) from None
+
+
+def _allow_founding(config, count):
+    try:
+        new_cluster.allow(config, count)
+    except preflight.CannotStart as error:
         raise Failure(error) from None
 
 

@@ -373,7 +373,8 @@ diagnostics("busy-reply-threshold", Integer(0, LONG_MAX), "5000",
 cluster = _group("Cluster")
 cluster("cluster-enabled", YesNo(), "no",
         "Be a node of a cluster: of the one that cluster-seeds names, or without seeds a cluster "
-        "of this node alone.", needs=ALWAYS)
+        "of this node alone, which an empty directory founds only with the option `--new-cluster`.",
+        needs=ALWAYS)
 cluster("cluster-seeds", Addresses(), "",
         "Bus addresses: of the nodes that found the cluster, the same list on each; or, for a node with an "
         "empty directory, of members of a cluster that it is to join.", ours=True, needs=CLUSTER)
@@ -384,7 +385,8 @@ cluster("cluster-secret", Secret(), "",
         ours=True, needs=CLUSTER)
 cluster("cluster-old-secret", Secret(), "",
         "The former cluster-secret, while it is being replaced node by node: nodes that have either one are "
-        "let in. `none` stands for a cluster that had no secret. Remove it afterwards.", ours=True, needs=CLUSTER)
+        "let in. `none` stands for a cluster that had no secret. Remove it afterwards.",
+        ours=True, needs=CLUSTER)
 cluster("cluster-port", Integer(0, 65535), "0", "Bus port; 0 is the client port plus 10000.", needs=CLUSTER)
 cluster("cluster-client-port", Integer(0, 65535), "0",
         "Port for cluster clients, on the addresses of `bind`. The map of slots and MOVED name it, and the "

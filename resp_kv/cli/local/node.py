@@ -23,6 +23,7 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.local.layout import secret
 from resp_kv.cli.pidfd import pidfd_open, send_signal
 from resp_kv.cli.signals import how_it_ended
+from resp_kv.shell import new_cluster
 from resp_kv.shell.host import written
 from resp_kv.shell.sizing.limits import NODE_COUNT_VARIABLE
 
@@ -93,7 +94,8 @@ class NodeProcess:
         the new process."""
         try:
             self.folder.mkdir(parents=True, exist_ok=True)
-            environment = os.environ | {NODE_COUNT_VARIABLE: self._write_node_count()}
+            environment = os.environ | {NODE_COUNT_VARIABLE: self._write_node_count(),
+                                        new_cluster.VARIABLE: "yes"}      # its seeds name all nodes
             with open(self.log, "ab") as log:
                 self.child = subprocess.Popen(self.command(), stdin=subprocess.PIPE, stdout=log,
                                               stderr=log, env=environment, start_new_session=True,

@@ -5,8 +5,9 @@ the first node of a cluster that grew from one, only the other members know. The
 and say in the handshake which member they expect there. So a node listens for a moment before it founds:
 
     a member calls in time    this node founds nothing, and rejoins and refills like any that lost its disk
-    a member calls later      all were down or cut off, and this node has founded a cluster of one. It stops,
-                              and leaves a file that keeps it from starting until an operator has decided
+    a member calls later      all were down or cut off. This node has waited for that, unless it was told to
+                              found a cluster of one (shell/new_cluster.py). Then it stops, and leaves a file
+                              that keeps it from starting until an operator has decided
 
 A cluster of several nodes only refuses such a call. Its address is more likely to have been given out again
 than all of its founders are to have lost their disks, and one stray caller must not take it down.
@@ -18,6 +19,7 @@ import os
 from collections.abc import Collection
 from typing import Any
 
+from resp_kv.shell import new_cluster
 from resp_kv.shell.cluster.handshake import Identity
 from resp_kv.shell.cluster.roll_call import ANSWER_S, check_seeds
 from resp_kv.shell.durable_file import read_file, replace_file
@@ -38,6 +40,7 @@ class Callers:
         if (caller := read_file(self.path)) is not None:
             raise CannotStart(self.conflict(caller.decode(errors="replace").strip()))
         self.founding.is_listening = membership.document is None
+        self.founding.may_found_alone = new_cluster.is_allowed()
 
     def listen(self, strangers: Collection[object]) -> None:
         """The bus port is open from now on. `strangers` holds the connections that are in their handshake."""
@@ -70,7 +73,7 @@ class Callers:
         """Whether this node is about to be a cluster of one, so that its clients had better wait."""
         is_alone = self.founding.may_be_alone() if self.founding.is_listening else not self.founding.others
         return self.membership.document is None and is_alone and not (
-            self.founding.claimed_by or self.membership.refusal)
+            self.founding.claimed_by or self.membership.refusal or self.founding.lacks_permission())
 
     def called_by(self, other: Identity, host: str) -> None:
         """A node that knows the secret has opened a connection, whether it is let in or not."""

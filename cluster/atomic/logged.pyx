@@ -10,7 +10,7 @@ from functools import partial
 from cluster.atomic.execution cimport (
     NO_RETRY, RETRY_AT_LEADER, RETRY_ELSEWHERE, RETRY_UNLOGGED, Retry, bytes_in, refusal_for)
 from cluster.atomic.locks cimport Locks
-from cluster.atomic.seen_writes cimport log_seen_writes, note_logged
+from cluster.atomic.seen_writes cimport has_seen_unsettled, log_seen_writes, note_logged
 from cluster.atomic.task cimport Levels
 from cluster.atomic.ties cimport keys_to_tie, tie
 from cluster.bus.key_filter cimport filter_of
@@ -119,12 +119,16 @@ cdef class LoggedExecution(Execution):
 
     cdef int complete_writes(self) except -1:
         """A command that only reads needs no more replicas for that than its log does, and is answered
-        without it where the entry would be refused or taken for a pop."""
+        without it where the entry would be taken for a pop. Full disks refuse the entry, and then the
+        command, unless all that it has seen is settled."""
         cdef Levels levels = self.levels
         if not self.view.overlay.written:
             if self.task.is_noted or self.leader.log.slots.store.is_full or (
                     self.leader.log.slots.has_full_peers
                     and not self.coordinator.logs.full_disks.most_have_room(self.plan, self.leader.level)):
+                if not self.task.is_noted and has_seen_unsettled(self.view):
+                    reached("full disks refuse a read of an unsettled version")
+                    self.failure = outcome.UNCONFIRMED
                 self.view.overlay.seen_writes = None
                 return 0
             self.levels = ReadingLevels(levels.read, self.leader.level, levels.read_timeout_ms,

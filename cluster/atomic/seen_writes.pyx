@@ -20,7 +20,7 @@ from cluster.bus.roster cimport Roster
 from cluster.commits.leader cimport VERSION_BYTES, Entry
 from cluster.commits.logs cimport CommitLogs
 from cluster.placement.keys cimport DATABASE_AT
-from cluster.settling.settled cimport SEEN_MS, is_plain_actor
+from cluster.settling.settled cimport SEEN_MS, is_plain_actor, needs_settling
 from cluster.storage.missed_writes cimport missed_in, range_key, range_start
 from cluster.versions.fields cimport Dot
 from cluster.versions.hlc cimport LOGICAL_BITS
@@ -61,6 +61,18 @@ cdef int log_seen_writes(View view) except -1:
         view.overlay.seen_writes = view.overlay.seen_writes or {}
         view.overlay.seen_writes[key] = dot
     return 0
+
+
+cdef bint has_seen_unsettled(View view) except -1:
+    """Return whether a run has seen a write that a plain read would leave to the log."""
+    cdef CommitLogs logs = <CommitLogs>view.coordinator.logs
+    cdef bytes key
+    for key, dot in view.overlay.seen_writes.items():
+        if needs_settling(key) and not (view.leader.log.is_local or is_logged_lately(logs, key, dot)):
+            partition = view.coordinator.roster.plan_of(key).partition
+            if not view.coordinator.settled.has_write(partition, key, len(key), dot[0], dot[1], False):
+                return True
+    return False
 
 
 cdef int note_logged(View view) except -1:

@@ -18,12 +18,13 @@ data centre, and one at a majority of all replicas the leader of the log over th
 The write's coordinator asks again until the replica counts. A term is closed when its leader resigns with all
 entries complete, as it does after such an election. So a partition with only plain commands has no leader.
 
-Where no election is possible but the write can meet its level, availability comes first: with fallbacks, and
-while a replica that has lost its disk would be needed for a majority. A write at SERIAL fails instead.
+Where no election is possible, a write fails. Only for one whose client or operator has chosen fallbacks does
+availability come first: where these replace the majority, and where that needs a replica without its disk.
 """
 
 from typing import Any
 
+from cluster.bus.wire import SLOPPY
 from cluster.commits.votes import Role, member_in
 from cluster.errors import StoreError
 from cluster.leases.leases import FENCE_VERDICTS
@@ -46,7 +47,7 @@ class Fence:
         self.relays: dict[tuple[bytes, int, int], Relay] = {}  # by stored key, stamp and term
 
     def judge(self, plan: Any, is_local: bool, key: bytes, hlc: int, is_awaited: bool,
-              is_serial: bool) -> int:
+              is_strict: bool) -> int:
         """Return whether this replica COUNTS for a plain write that it has stored, although the leader may
         not have heard of it, or UNDECIDED or VETO. `is_awaited` says that the write needs this replica."""
         if (former := self.awaited_election(plan, is_local)) is not None:
@@ -54,7 +55,7 @@ class Fence:
             return UNDECIDED
         leader = self.logs.leaders[2 * plan.partition + is_local]
         log, member = leader.log, member_in(leader.log.promised)
-        if leader.election.is_leader_hidden() or (self.is_waived(plan, leader.election) and not is_serial):
+        if leader.election.is_leader_hidden() or (self.is_waived(plan, leader.election) and not is_strict):
             return COUNTS                  # the replicas that reach a hidden leader hold the write back
         if not log.is_undecided:
             if self.roster.is_busy_elsewhere(member, key):
@@ -78,7 +79,7 @@ class Fence:
     def is_waived(self, plan: Any, election: Any) -> bool:
         level = election.leader.level
         if self.coordinator.defaults.sloppy and not self.logs.has_majority(plan, level) and (
-                self.roster.can_meet(plan, level, True)):
+                self.roster.can_meet(plan, level, True, flags=SLOPPY)):
             return True
         abstaining, voters = election.abstaining(), election.voters_of(plan)
         able = [member for member in voters if member not in abstaining and self.roster.is_responsive(member)]

@@ -18,7 +18,7 @@ cdef struct Round:             # of a write, as the replica knows it that acknow
     uint64_t plain_hlc         # its stamp if it is plain, else 0
     uint32_t silent            # when it comes again: the positions that were waited for in vain
     uint32_t unheard           # and those that have not answered yet
-    bint is_serial             # the fence is never waived for it
+    bint is_strict             # the fence is never waived for it
 
 
 cdef struct Share:             # for reading only, beside the holder

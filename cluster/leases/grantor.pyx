@@ -130,7 +130,7 @@ cdef class Grantor:
             if not is_among(leader, write.silent | write.unheard, plan):
                 return named
         cdef int verdict = self.fence.judge(plan, has_local_log(plan, write.level), key[:key_bytes],
-                                            write.plain_hlc, write.silent != 0, write.is_serial)
+                                            write.plain_hlc, write.silent != 0, write.is_strict)
         if verdict:
             left_ms[0] = FENCE_LOOK_MS
         return verdict or named

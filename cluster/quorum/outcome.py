@@ -26,6 +26,8 @@ TOO_FEW_VOTERS = refusal("NOQUORUM a replica of the key may have lost writes, an
                          "down: see resp-kv status")
 LEADER_CHANGES = refusal("TIMEOUT the key is changing its leader", Cause.TRY_AGAIN)
 UNSETTLED = refusal("TIMEOUT a write of this key has not ended")
+UNCONFIRMED = refusal("MISCONF the latest write of this key cannot be confirmed, because too many replicas "
+                      "have a full disk. Delete it, or make room on the nodes that `resp-kv status` names")
 NOT_MERGEABLE = refusal("NOQUORUM most replicas of the key are down, and fallbacks serve only commands whose "
                         "effects merge", Cause.NOT_MERGEABLE)
 HALTED = refusal("CLUSTERDOWN this node has halted after an internal error: use another one, and restart it")

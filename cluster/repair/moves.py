@@ -18,10 +18,10 @@ Members of which an operator has said that they are dead are waited for nowhere:
 replicas has all that there is, and is all who could answer a reader.
 
 **No step is taken while most of a partition's replicas are down**, since any request may have
-asked others to stand in for them (sloppy quorum, quorum/stand_ins.py). What was acknowledged since may be with
-these alone, as hints for whom they stand in for; and who stands in hangs on where the partition is. So each
-step would send readers to somebody who knows of nothing, and a newcomer that has copied all replicas would
-not have all.
+asked others to stand in for them (sloppy quorum, quorum/stand_ins.py). What was acknowledged since may be
+with these alone, as hints for whom they stand in for; and who stands in hangs on where the partition is. So
+each step would send readers to somebody who knows of nothing, and a newcomer that has copied all replicas
+would not have all.
 
 Where nobody comes (a copy goes, replicas change places) the first of the new replicas that lives does all of
 it. Before a copy goes, it sees to it that most of the others have everything (shrinking.py).

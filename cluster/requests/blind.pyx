@@ -253,7 +253,7 @@ cdef class BlindWrites(Course):
         count_write(self.writes.leases.holder, plan.partition, member)
         header.named = self.writes.leases.grantor.named_for(
             frame.key, frame.key_bytes,
-            Round(member, frame.header.level, row.hlc, 0, 0, frame.header.flags & ONCE != 0), &left_ms)
+            Round(member, frame.header.level, row.hlc, 0, 0, frame.header.flags & STRICT != 0), &left_ms)
         header.lease_left_ms = left_ms
         if self.requests.defaults.wait_for_sync and self.requests.defaults.overlaps_syncs:
             header.flags = BEFORE_SYNC

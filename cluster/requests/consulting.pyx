@@ -17,7 +17,7 @@ from cluster.bus.deadline cimport Waits
 from cluster.bus.results cimport OPEN, SUCCESS
 from cluster.bus.waits cimport swap_ending
 from cluster.bus.wire cimport CONSULT, CONSULTED, SLOPPY, STRICT, Header, make_frame, take_part, zero
-from cluster.placement.keys cimport is_stored_key
+from cluster.placement.keys cimport DATABASE_AT, is_stored_key
 from cluster.requests.charging cimport charge_silence
 from cluster.requests.fingerprints cimport Fingerprint, FingerprintSink, fingerprint_of
 from cluster.requests.reads cimport Read, lend, needs_job
@@ -65,10 +65,12 @@ cdef class Consulting(Course):
     cdef bint ask(self, bytes key, int level, uint32_t timeout_ms, uint8_t flags, Sink sink) except -1:
         """Whether another node is asked for a stored key: `sink.consulted`, or `not_consulted`. Raises
         levels.BadLevel."""
-        cdef int member = self.whom(self.roster.plan_of(PyBytes_AS_STRING(key)), level)
+        cdef Plan plan = self.roster.plan_of(PyBytes_AS_STRING(key))
+        cdef int member = self.whom(plan, level)
         cdef Questions questions
         if member < 0:
             return False
+        flags = self.roster.flags_to_send(plan, <uint8_t>key[DATABASE_AT], level, level, flags)
         questions = self.leaving.get(member)
         if questions is not None and (
                 questions.level != level or questions.flags != flags or questions.timeout_ms != timeout_ms

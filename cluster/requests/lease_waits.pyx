@@ -7,7 +7,6 @@ stays silent, the write waits for the end of the lease, and the replica is asked
 
 from cluster.bus.results cimport OPEN
 from cluster.bus.roster cimport has_local_log
-from cluster.bus.wire cimport ONCE
 from cluster.leases.grantor cimport Round
 from cluster.leases.grants cimport ANYBODY
 from cluster.requests.write cimport is_plain
@@ -30,7 +29,7 @@ cdef class LeaseWaits:
         if request.plan.partition >= 0 and heeds_names(request, request.plan.mine):
             named = self.grantor.named_for(request.key, len(request.key), Round(
                 me, request.level, request.hlc if is_plain(request) else 0, silent, unheard,
-                request.flags & ONCE != 0), &left_ms)
+                not request.sloppy), &left_ms)
             if named:
                 hold_ack(request, request.plan.mine, named, left_ms)
         return 0

@@ -9,10 +9,10 @@ old stamp, the SET then takes effect twice. So `choose_step` decides, from where
     a logged command has missed it                     the leader writes it anew (logged_writes.pyx)
     a logged command may have seen it                  the leader looks for its receipt first
 
-Where no log can take the write (`may_go_on_in_log` in resp_kv/routing/route.pyx), it is stamped again all the
-same, with the weaker promise of docs/decisions/0041-failover.md. One that a command has missed is then
-*delegated* to the node of the commands: a counter that is written all the time would overtake the stamps of
-any other node.
+A write at QUORUM that the log refuses fails. Where its level has no log (`may_go_on_in_log` in
+resp_kv/routing/route.pyx), it is stamped again all the same, with the weaker promise of
+docs/decisions/0041-failover.md. One that a command has missed is then *delegated* to the node of the
+commands: a counter that is written all the time would overtake the stamps of any other node.
 
 Each data centre has its own coordinator, so the writes of a busy key overtake each other in every round that
 crosses to another. Such a write is therefore stamped again only when enough replicas for its level have said
@@ -78,9 +78,9 @@ cdef class Overtaking(Arbiter):
 
     cdef bint meet(self, Write write, Conflict conflict, uint64_t newest_hlc) except -1:
         cdef Step step = self.choose_step(write, conflict, newest_hlc)
-        if write.flags & ONCE and (step >= STAMP or step == HAND_ON) and (
+        if (step >= STAMP or step == HAND_ON) and takes_effect_once(write, conflict) and (
                 write.exposure >= PERHAPS_STORED and not self.logged.accepts(write)):
-            reached("a write at SERIAL finds no log")
+            reached("a write that may be stored finds no log")
             step = KEEP_STAMP if conflict == NEWER_HERE else FAIL
         if conflict == NEWER_AT_COORDINATOR and step != AWAIT_PROBE:
             self.forwarded.ended(write)
@@ -287,3 +287,10 @@ cdef class Overtaking(Arbiter):
     def hand_on_outside_log(self, Write write):
         self.writes.take_charge(write)
         self.meet(write, MISSED_AT_REPLICA, write.newest_hlc)
+
+
+cdef bint takes_effect_once(Write write, Conflict conflict) except -1:
+    """Return whether a write fails rather than get a new stamp outside the log: at SERIAL, and at QUORUM
+    once the log has refused it, unless its client has chosen fallbacks."""
+    cdef bint was_refused = conflict == REFUSED_BY_LOG or (write.avoids_log and write.changes is None)
+    return write.flags & ONCE or (was_refused and not write.sloppy and write.level == levels.QUORUM)

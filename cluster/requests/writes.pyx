@@ -22,7 +22,7 @@ from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, SUCCESS
 from cluster.bus.roster cimport has_local_log, is_logged_level
 from cluster.bus.waits cimport FOR_DISK_READ, FOR_LOCK, begin_wait, end_wait
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, DELEGATED, HINTED, MISSED, ONCE, OUTCOME, PASSES_PINS,
+    ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, DELEGATED, HINTED, MISSED, OUTCOME, PASSES_PINS,
     SOLE, STRICT, SUPERSEDED, TOMBSTONE, WRITE, Frame, Header, bundle_body, complaint_in, make_frame,
     BEFORE_SYNC, WORKING,
 )
@@ -363,7 +363,7 @@ cdef class Writes(Course):
             body = bundle_body(request.changes)
             return make_frame(BUNDLE, <Header*>&header, request.key, SLOT_BYTES, body, len(body))
         header.flags |= AWAITED | PASSES_PINS * passes_pins(self, request)
-        header.flags |= STRICT if request.flags & ONCE else 0
+        header.flags |= 0 if request.sloppy else STRICT
         header.unheard = unheard
         return make_frame(WRITE, <Header*>&header, request.key, len(request.key), body, len(body))
 

@@ -513,8 +513,8 @@ copies("user-consistency", UserChoices(), "",
        "alone ends them.", mutable=True, ours=True, needs=CLUSTER)
 copies("sloppy-quorum", Enum("yes", "no", "always"), "yes",
        "Whether a node without a copy may stand in for a replica that is down. yes: at levels below a "
-       "majority, and after SLOPPY yes. always: also for a majority in a spread database, which both sides of "
-       "a network split then serve.",
+       "majority, and after SLOPPY yes. always: also for a majority in a spread database, which both sides "
+       "of a network split then serve.",
        mutable=True, ours=True, needs=CLUSTER)
 copies("sloppy-whole-databases", YesNo(), "no",
        "Let fallbacks count in whole databases, too, at the levels that need a majority. With more nodes "

@@ -70,7 +70,7 @@ cdef class Part(Sink):
             return self.end(OK, None)
         if needs_job(<Read>request):
             self.is_plain, job = False, self.whole.job_of(self)
-            job.is_unsettled = job.must_lock = (<Read>request).is_unsettled
+            job.must_lock = (<Read>request).is_unsettled
             self.whole.router.run(job, (<object>self).end)
             return 0
         if not (<Read>request).found:

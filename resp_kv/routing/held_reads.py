@@ -25,6 +25,6 @@ def read_as_job(router: Any, name: bytes, request: Any, resp: int, levels: Any,
     key = request.key
     db = [keyspace.database for keyspace in router.node.keyspaces].index(key[DATABASE_AT])
     job = Job(router.node.commands[name], [name, named_in(key)], db, resp, None, levels)
-    job.is_unsettled = job.must_lock = request.is_unsettled
+    job.must_lock = request.is_unsettled
     job.deadline = request.deadline if request.is_unsettled else None
     router.run(job, then)

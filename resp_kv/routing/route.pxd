@@ -35,4 +35,3 @@ cdef Kind kind_of(Roster roster, int database, Access access, int read_level, in
 cdef Kind kind_of_job(Roster roster, Job job) except *
 cpdef Route choose_route(node, Coordinator coordinator, Job job, int member=*)
 cdef bint is_left_to_others(Coordinator coordinator, Job job, list stored) except -1
-cdef bint may_delete_without_log(Coordinator coordinator, Job job) except -1

@@ -139,16 +139,8 @@ cdef Leader choose_log(Coordinator coordinator, Job job, Plan plan):
 
 cdef bint is_counted_in_log(Job job, Plan plan) except -1:
     """Return whether a plain write tells its client what it has found, as DEL does, and so needs the log."""
-    return (not job.has_no_leader and needs_settling(<bytes>job.stored[0])
-            and not has_local_log(plan, job.level()) and not job.only_overwrites())
-
-
-cdef bint may_delete_without_log(Coordinator coordinator, Job job) except -1:
-    """Return whether a job has been sent to the log for nothing but an exact count."""
-    cdef Plan plan = coordinator.roster.plan_of(<bytes>job.stored[0])
-    return (len(job.stored) == 1 and kind_of_job(coordinator.roster, job) == PLAIN_WRITE
-            and is_counted_in_log(job, plan) and not job.needs_log
-            and not (coordinator.replica.refilling[plan.partition] or coordinator.replica.refilling[SLOTS]))
+    return (needs_settling(<bytes>job.stored[0]) and not has_local_log(plan, job.level())
+            and not job.only_overwrites())
 
 
 cdef bint can_recover(Coordinator coordinator, Plan plan, int level) except -1:

@@ -335,3 +335,22 @@ def test_a_full_node_that_has_missed_the_deletes_gets_them(tmp_path, add):
         add_ballast(nodes[2:])
         cluster.start(2)
         assert_writes_resume(nodes)
+
+
+def test_settled_keys_are_read_and_deleted_after_all_full_nodes_have_restarted(tmp_path):
+    """No node remembers then how the writes have ended, and no disk takes the receipt of a read."""
+    with nodes_on_small_disks(tmp_path, 3, 64) as (nodes, cluster):
+        values = {f"key:{number}": b"%d" % number for number in range(50)}
+        for key, value in values.items():
+            nodes[0].client().set(key, value)
+        cluster.catch_up()
+        keep_full(nodes)
+        for node in nodes:
+            node.kill()
+        cluster.mend()
+        keep_full(nodes)
+        client = nodes[1].client()
+        eventually(lambda: accepted(lambda: client.delete("key:0") is not None))
+        values["key:0"] = None
+        assert eventually(lambda: accepted(lambda: client.mget(values))) == list(values.values())
+        assert all(map(is_full, nodes))

@@ -40,8 +40,8 @@ def for_fallbacks(nodes: Nodes, layout: Layout) -> Iterator[str]:
     where = places_by_value(nodes, "sloppy-quorum").get("always")
     if where and layout.members > layout.copies:
         yield (f"sloppy-quorum is always on {where}, and the cluster has more nodes ({layout.members}) than "
-               f"copies ({layout.copies}). So both sides of a network split can accept writes, and a read can "
-               f"miss an acknowledged one. For the guarantees, set it to yes ({PAGE})")
+               f"copies ({layout.copies}). So both sides of a network split can accept writes, and a read "
+               f"can miss an acknowledged one. For the guarantees, set it to yes ({PAGE})")
 
 
 def for_levels(nodes: Nodes, layout: Layout) -> Iterator[str]:

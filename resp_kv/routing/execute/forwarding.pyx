@@ -38,7 +38,7 @@ from resp_kv.resp.buffered cimport SMALL_BUFFER_BYTES, TINY_BUFFER_BYTES
 from resp_kv.resp.encoding cimport encoded_reply, is_reply
 from resp_kv.routing.route cimport (
     FORWARD, LOG, NO_REPLICA, PLAIN_WRITE, QUORUM_READ, UNCHOSEN, choose_route, is_left_to_others,
-    kind_of_job, may_delete_without_log)
+    kind_of_job)
 
 from cluster.atomic.spanning import NOT_TOGETHER
 from cluster.branches import reached
@@ -126,8 +126,6 @@ cdef class RoutedJob(Task):
         return 0
 
     cdef int answer(self, bytes reply, error) except -1:
-        if error is not None and self.job.is_unsettled and finds_no_leader(self.job, error):
-            return self.read_without_log()
         self.note_answered()
         self.return_ticket()
         end_wait(&self.deadline.waits, self.coordinator.env)
@@ -136,15 +134,6 @@ cdef class RoutedJob(Task):
             return deliver(self.node, self.job, reply, error, self.then)
         finally:
             swap_ending(outer)
-
-    def read_without_log(self):
-        """Show whatever a quorum has, as a read has to where no leader can be elected. A lease will not do
-        for that, since its holder may be cut off from a majority that has a leader."""
-        reached("a read shows an unsettled version, since it finds no leader")
-        self.job.is_unsettled = self.job.must_lock = False
-        self.job.shows_any = True
-        self.return_ticket()
-        return self.start()
 
     cdef int answer_with_report(self, list lines, bytes reply) except -1:
         self.note_answered()
@@ -508,14 +497,8 @@ cdef class RoutedJob(Task):
                                     encoded_reply(reply, self.job.resp == 3))
             return
         if error is UNSETTLED and not self.gathers:
-            self.job.is_unsettled = self.job.must_lock = True
+            self.job.must_lock = True
             self.start()
-            return
-        if self.leader is not None and execution.retry in (RETRY_ELSEWHERE, RETRY_UNLOGGED) and (
-                finds_no_leader(self.job, error) and may_delete_without_log(self.coordinator, self.job)):
-            reached("a DEL goes without the log, since it finds no leader")
-            self.job.has_no_leader = True
-            self.run_here(self.job.stored, None)
             return
         if as_failure(error).definite and self.job.stored and self.coordinator.standings.handover.passes_on(
                 self.coordinator.roster.plan_of(<bytes>self.job.stored[0]), self.job.level(), error):
@@ -610,12 +593,6 @@ cdef class ReplySink(Sink):
     cdef int done(self, Request request) except -1:
         self.then(*outcome_of(request))
         return 0
-
-
-cdef bint finds_no_leader(Job job, error) except -1:
-    """Return whether an error says that no leader can be elected, and a plain command may do without one."""
-    failure = as_failure(error)
-    return failure.definite and failure.code in ("NOQUORUM", "MISCONF") and not job.is_serial()
 
 
 cdef void charge_reads(Waits* waits, uint64_t ms) noexcept:

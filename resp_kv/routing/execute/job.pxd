@@ -37,9 +37,7 @@ cdef class Job:
     cdef public bint anywhere          # any replica may coordinate it
     cdef public bint is_transaction    # it is one, or holds one
     cdef public bint must_lock         # it reads a large collection, or for a client that watches keys
-    cdef public bint is_unsettled      # it is a plain read that locks only since its version is unsettled
     cdef public bint shows_any         # as a plain read it does not insist on settled versions
-    cdef bint has_no_leader            # none could be elected for this DEL, so it goes without the log
     cdef bint needs_coordinator        # even as a read at ONE, it shall not go to a nearer replica
     cdef bint is_read_nearby           # an attempt of it has gone to such a replica
     cdef bint is_batch                 # it is a BatchJob

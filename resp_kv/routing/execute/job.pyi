@@ -19,7 +19,6 @@ class Job:
     wakeups: Any
     is_transaction: bool
     must_lock: bool
-    is_unsettled: bool
     shows_any: bool
     def __init__(self, row: Any, args: list[bytes], db: int, resp: int, home: Any,
                  job_levels: Any) -> None: ...

@@ -13,10 +13,10 @@ from tests.resp_kv.rig import ReplyError
 
 WHOLE = numbers_of([1], 1)[1]
 MINORITY = (2, 3)
-WRITES = ["SET k 2", "DEL k", "MSET k 2 j 2", "INCR k", "APPEND k 2", "EXPIRE k 100", "KV.SET k 2", "LPOP l",
-          "BLPOP l 1", "HSET h f 2", "XADD x * f 1", "RENAME k j", "SORT l STORE j"]
-DECIDING = ["SET j 2 NX", ("EVAL", "return redis.call('INCR', 'k')", 0), "FLUSHDB"]
-READS = ["GET k", "MGET k j", "EXISTS k", "TTL k", "LRANGE l 0 -1", "HGET h f", "KV.GET k", "DBSIZE",
+WRITES = ["SET k 2", "DEL k", "MSET k 2 {k}j 2", "INCR k", "APPEND k 2", "EXPIRE k 100", "KV.SET k 2", "LPOP l",
+          "BLPOP l 1", "HSET h f 2", "XADD x * f 1", "RENAME k {k}j", "SORT l STORE {l}j"]
+DECIDING = ["SET j 2 NX", ("EVAL", "return redis.call('INCR', 'k')", 1, "k"), "FLUSHDB"]
+READS = ["GET k", "MGET k {k}j", "EXISTS k", "TTL k", "LRANGE l 0 -1", "HGET h f", "KV.GET k", "DBSIZE",
          "KEYS *", "SCAN 0", "SCAN 0 COUNT 1000000", "RANDOMKEY"]
 
 
@@ -108,7 +108,7 @@ def test_a_client_that_waits_in_the_minority_gets_no_job(five):
 def test_a_node_with_other_settings_is_told_to_count_no_fallbacks(five, database):
     five.database = database
     five[2].coordinator.defaults.sloppy_spread = five[2].coordinator.defaults.sloppy_whole = True
-    check_refusals(five.cut_off(), commands=[*WRITES, "GET k", "MGET k j"], through=[3])
+    check_refusals(five.cut_off(), commands=[*WRITES, "GET k", "MGET k {k}j"], through=[3])
 
 
 @pytest.mark.parametrize("through", MINORITY)

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from cluster.commits.fence import Fence
 from resp_kv.routing.across.pins import Pins
 from resp_kv.routing.across.scheduler import Scheduler
 from tests.sim.across.scenario import LAYOUTS, across, across_three
@@ -61,13 +62,18 @@ def test_a_set_that_full_disks_have_refused_ends_no_watch():
 
 
 @pytest.mark.slow
-def test_only_the_keys_of_a_set_that_passes_a_waived_fence_lose_their_order(search):
-    search.reach(lambda seed: across(seed, "wipe"), shows(lambda world: world.waivers.families), first=41098)
+def test_no_set_passes_the_fence_beside_a_lost_disk_and_a_silent_leader(search):
+    def finds_no_voters(fence, plan, election):
+        return election.abstaining() and is_waived(fence, plan, election)
+
+    is_waived = Fence.is_waived
+    search.reach(lambda seed: across(seed, "wipe"), calls(Fence, "is_waived", finds_no_voters), first=41098)
 
 
 @pytest.mark.slow
-def test_a_read_may_show_a_set_that_full_disks_have_refused():
-    passed(replace(across(500000222), markers=True))
+def test_no_read_shows_a_set_that_full_disks_have_refused(search):
+    search.reach(lambda seed: replace(across(seed, "full"), markers=True),
+                 marks("full disks refuse a read of an unsettled version"), first=500000222)
 
 
 @pytest.mark.slow

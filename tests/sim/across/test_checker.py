@@ -2,9 +2,8 @@
 
 import pytest
 
-from tests.sim.across.checker import all_steps, check_history, check_steps
+from tests.sim.across.checker import check_history
 from tests.sim.across.request import Request
-from tests.sim.across.waivers import without_unlogged_reads
 from tests.sim.clock import EPOCH_MS
 from tests.sim.history import NO, OK, UNKNOWN
 from tests.sim.transactions.checker import Anomaly
@@ -16,7 +15,7 @@ DONE = ["OK", "OK"]
 DEADLINE = EPOCH_MS + 10
 
 
-def has_order(*lines, is_pipeline=False, check=check_history):
+def has_order(*lines, is_pipeline=False):
     """A line is (start ms, end ms, commands, reply or result). An EXEC is guarded by the last WATCH."""
     requests, watch = [], None
     for number, (start_ms, end_ms, text, reply) in enumerate(lines, 1):
@@ -29,7 +28,7 @@ def has_order(*lines, is_pipeline=False, check=check_history):
             result=reply if reply in (NO, UNKNOWN) else OK))
         watch = requests[-1] if first == "WATCH" else watch
     try:
-        check(requests)
+        check_history(requests)
     except Anomaly as anomaly:
         assert anomaly.what.startswith("no order explains")
         return False
@@ -134,13 +133,7 @@ def test_two_deletes_do_not_count_one_value():
     assert not has_order(*history, (2, 9, "DEL s0", 1))
 
 
-@pytest.mark.parametrize(("are_full", "outcome", "shown", "expected"), [
-    (True, UNKNOWN, "v2", True), (False, UNKNOWN, "v2", False), (True, "OK", "v2", False),
-    (True, UNKNOWN, "v3", False)])
-def test_a_read_may_show_a_failed_set_only_while_most_disks_are_full(are_full, outcome, shown, expected):
-    def check(requests):
-        check_steps(without_unlogged_reads(all_steps(requests), requests, lambda *_: are_full))
-
-    assert has_order((0, 1, "SET s0 v1", "OK"), (2, 3, "SET s0 v2", outcome),
-                     (4, 5, "MULTI GET s0; GET s1", [shown, None]), (6, 7, "GET s0", "v1"),
-                     check=check) == expected
+def test_a_read_shows_no_failed_set_that_a_later_read_misses():
+    history = (0, 1, "SET s0 v1", "OK"), (2, 3, "SET s0 v2", UNKNOWN), (6, 7, "GET s0", "v1")
+    assert has_order(*history, (4, 5, "MULTI GET s0; GET s1", ["v1", None]))
+    assert not has_order(*history, (4, 5, "MULTI GET s0; GET s1", ["v2", None]))

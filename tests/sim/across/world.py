@@ -10,7 +10,6 @@ from tests.sim.across.client import Call, Client
 from tests.sim.across.crowd import Crowd
 from tests.sim.across.remains import remains_in
 from tests.sim.across.rounds import Rounds
-from tests.sim.across.waivers import Waivers
 from tests.sim.across.workload import Workload
 from tests.sim.call_world import CallWorld
 from tests.sim.clock import EPOCH_MS
@@ -39,7 +38,6 @@ class AcrossWorld(CallWorld):
         self.canary, self.leaders = CANARIES[options.canary](self), Rounds(self)
         self.workload = Workload(self.stream("workload"), options, self.draw_deadline)
         self.workload.crowd = Crowd(self) if options.crowd else None
-        self.waivers = Waivers(self)
         self.calls, self.failed, self.victims = [], [], set()
         self.keys = [self.key_named(0, name, "plain") for name in self.workload.names.values()]
         self.moments_ms = self.draw_moments()
@@ -52,7 +50,7 @@ class AcrossWorld(CallWorld):
 
     @contextmanager
     def watching(self):
-        with self.leaders.watching(), self.waivers.watching(), self.canary.running():
+        with self.leaders.watching(), self.canary.running():
             yield
 
     def draw_moments(self):
@@ -116,19 +114,11 @@ class AcrossWorld(CallWorld):
 
     def judge(self):
         """A transaction that was never proposed must have no effect. That spares the search many guesses."""
-        self.check_order([one for one in self.operations if one.reads and (
+        check_history([one for one in self.operations if one.reads and (
             one.result == OK or not one.is_across or one.connection in self.leaders.proposed)])
         self.leaders.check_outcomes()
         if not self.options.is_stormy:
             self.check_unnoticed([one for one in self.operations if one.node not in self.victims])
-
-    def check_order(self, requests):
-        try:
-            check_history(requests)
-        except Anomaly:
-            if not self.waivers.apply():
-                raise
-            self.waivers.check_rest(requests)
 
     def check_unnoticed(self, requests):
         is_timed = self.options.layout == "dead" and not self.options.is_distant

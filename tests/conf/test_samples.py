@@ -79,4 +79,4 @@ def test_a_default_is_only_a_comment(path):
     defaults = Config()
     stated = {setting.name for setting in loader.read_file(str(path))
               if DIRECTIVES[setting.name].kind.parse(setting.words, {}) == defaults.get(setting.name)}
-    assert stated <= {"sloppy-quorum"}
+    assert stated == set()

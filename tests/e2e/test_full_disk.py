@@ -352,5 +352,12 @@ def test_settled_keys_are_read_and_deleted_after_all_full_nodes_have_restarted(t
         client = nodes[1].client()
         eventually(lambda: accepted(lambda: client.delete("key:0") is not None))
         values["key:0"] = None
-        assert eventually(lambda: accepted(lambda: client.mget(values))) == list(values.values())
+
+        def read_after_repair():
+            """By itself, the first round of repair takes up to 70 seconds to come."""
+            client.execute_command("KV.REPAIR", "ALL")
+            time.sleep(1)
+            return accepted(lambda: client.mget(values))
+
+        assert eventually(read_after_repair) == list(values.values())
         assert all(map(is_full, nodes))

@@ -155,10 +155,10 @@ def test_a_minority_refuses_and_says_so(cluster):
 
 
 def test_the_lock_of_the_documentation(cluster):
-    """The commands under "Distributed locks" in docs/guarantees.md take and release a lock."""
+    """The commands under "Locks" in docs/clients.md take and release a lock."""
     cluster.mend()
-    page = (Path(__file__).parents[2] / "docs" / "guarantees.md").read_text()
-    text = page.partition("## Distributed locks")[2]
+    page = (Path(__file__).parents[2] / "docs" / "clients.md").read_text()
+    text = page.partition("By hand, take the lock")[2]
     client = cluster[1].client(decode_responses=True)
     taken, undone = [block.split("\n") for block in re.findall(r"```\n(.*?)\n```", text, re.DOTALL)[:2]]
     assert [client.execute_command(*line.split()) for line in taken] == [True]

@@ -28,7 +28,7 @@ def check_once(key):
 
 
 def reason_to_skip(key, write):
-    """Return which condition of docs/guarantees.md does not hold for a SET, or None. One that was hedged, or
+    """Return which condition of docs/levels.md does not hold for a SET, or None. One that was hedged, or
     that a replica of three has forwarded at QUORUM, keeps its stamp without a leader's help."""
     options, stamps = key.options, write.stamps
     if options.has_fallbacks:

@@ -1,4 +1,4 @@
-"""What `resp-kv doctor` says about the conditions of docs/guarantees.md in spread databases.
+"""What `resp-kv doctor` says about the weaker choices of docs/levels.md in spread databases.
 
 All of it is advice, since a spread database may be meant to trade consistency for availability. The whole
 databases are checked in one_redis.py and mixed_use.py, appendfsync in syncs.py, and the clocks in doctor.py.
@@ -19,7 +19,7 @@ from resp_kv.cli.running.one_redis import (
 )
 from resp_kv.cli.running.status import Sight
 
-PAGE = "docs/guarantees.md#conditions"
+PAGE = "docs/levels.md#what-a-lower-level-gives-up"
 
 
 def for_spread_databases(sight: Sight, nodes: Nodes) -> Iterator[str]:

@@ -38,7 +38,7 @@ def for_weak_policies(nodes: Nodes) -> Iterator[str]:
     for policy, where in places_by_value(nodes, "appendfsync").items():
         if policy in LOSSES:
             yield (f"appendfsync is {policy} on {where}, so a power cut can lose {LOSSES[policy]}. For the "
-                   "guarantees, set it to always (docs/guarantees.md#conditions)")
+                   "guarantees, set it to always (docs/levels.md#what-a-lower-level-gives-up)")
 
 
 def in_ms(usec: int) -> str:

@@ -1,4 +1,4 @@
-"""Each condition of docs/guarantees.md has a check in `doctor`, or the page says that it has none."""
+"""Each choice that gives up a guarantee (docs/levels.md) has a check in `doctor`."""
 
 from pathlib import Path
 
@@ -6,7 +6,7 @@ from resp_kv.cli.running import conditions, doctor, mixed_use, syncs
 from resp_kv.cli.running.one_redis import Layout, of_settings
 from tests.resp_kv.cli.running.test_one_redis import SHIPPED
 
-PAGE = Path(__file__).parents[4] / "docs" / "guarantees.md"
+PAGE = Path(__file__).parents[4] / "docs" / "levels.md"
 THREE = Layout(members=3, copies=3, data_centres=1, is_standalone=False)
 FOUR = THREE._replace(members=4)
 
@@ -36,25 +36,26 @@ def clocks(apart_ms):
     return list(doctor.of_clocks([{"address": "a:1", "ahead_ms": ms, "half_ms": 1} for ms in (0, apart_ms)]))
 
 
-# Words of a condition -> whether `doctor` says something when it is broken, and when it is kept.
+# Words of a choice -> whether `doctor` says something with it, and without it.
 CHECKS = {
-    "default [level]": lambda: (all(map(in_both_kinds, [
+    "below a majority": lambda: (all(map(in_both_kinds, [
         {"write-consistency": "ONE"}, {"user-consistency": "app WRITE ONE"},
         {"user-consistency": "app READ ONE"}])), in_both_kinds({})),
     "`LOCAL` level": lambda: (across_centres(level="LOCAL_QUORUM"), across_centres()),
     "fallbacks": lambda: (list(conditions.for_fallbacks(nodes({"sloppy-quorum": "always"}), FOUR)), [
         *conditions.for_fallbacks(nodes({"sloppy-quorum": "always"}), THREE),
         *conditions.for_fallbacks(nodes(), FOUR)]),
-    "keep their power": lambda: (of_policy("no") and of_policy("everysec"), of_policy("always")),
-    "the right time": lambda: (clocks(5000), clocks(5)),
+    "appendfsync": lambda: (of_policy("no") and of_policy("everysec"), of_policy("always")),
 }
 
 
-def test_each_condition_is_checked_or_said_not_to_be():
-    section = PAGE.read_text().partition("## Conditions\n")[2].partition("\n## ")[0]
-    assert "\n- " not in section
-    rows = [line.strip("| ").split(" | ") for line in section.splitlines() if line.startswith("|")][2:]
-    checked = [condition for condition, check in rows if check != "Nothing."]
-    for condition, (words, check) in zip(checked, CHECKS.items(), strict=True):
-        broken, kept = check()
-        assert words in condition and broken and not kept, condition
+def test_each_choice_is_checked():
+    section = PAGE.read_text().partition("## What a lower level gives up\n")[2]
+    choices = [line.strip("| ").split(" | ")[0] for line in section.splitlines() if line.startswith("|")][2:]
+    for choice, (words, check) in zip(choices, CHECKS.items(), strict=True):
+        chosen, kept = check()
+        assert words in choice and chosen and not kept, choice
+
+
+def test_clocks_that_differ_are_named():
+    assert clocks(5000) and not clocks(5)

@@ -37,6 +37,7 @@ from cluster.quorum.levels import BadLevel
 
 LEASE_ROUND_TRIPS = 2                # one for the promises, and one for what the replicas have missed
 MENDING_LOOK_MS = 100
+REPORT_LOOKS = 5
 cdef enum:
     FILTERED_KEYS_MAX = 32           # more would fill the filter of a busy signal
 
@@ -212,7 +213,9 @@ cdef class LoggedExecution(Execution):
     cdef int end_reading(self) except -1:
         """End a command that writes nothing, once what it has read is known to hold. An error, such as
         WRONGTYPE, may depend on that, too."""
-        if not self.still_leads(0):
+        if self.failure is outcome.UNCONFIRMED and self.runs <= REPORT_LOOKS:
+            self.await_mending(self.failure)               # the writer's report may be on its way
+        elif not self.still_leads(0):
             self.restart()
         else:
             self.tied_keys = None if self.view.reads.read_staged is None else keys_to_tie(self)

@@ -320,7 +320,7 @@ cdef bint was_taken_by_enough(Write request, Plan newest, const OutcomeHeader* h
 
 
 cdef bint is_synced_pair(Write request, const Frame* frame) noexcept:
-    """Return whether this acknowledgement has overtaken the PAIRED outcome, all of whose fields it repeats."""
+    """Return whether this acknowledgement has overtaken the PAIRED outcome, whose fields it repeats."""
     cdef const AckHeader* ack = <const AckHeader*>&frame.header
     return (frame.kind == ACKNOWLEDGE and request.state == AT_COORDINATOR and ack.status == APPLIED
             and ack.hlc == request.hlc and ack.actor == request.actor and ack.since == request.plan.since)

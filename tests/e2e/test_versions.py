@@ -119,7 +119,7 @@ def test_levels_of_a_connection(cluster):
     assert client.execute_command("KV.CONSISTENCY") == usual
     client.execute_command("KV.CONSISTENCY", "READ", "ONE", "WRITE", "ALL", "TIMEOUT", "30000")
     chosen = client.execute_command("KV.CONSISTENCY")
-    assert chosen == usual | {b"READ": b"ONE", b"WRITE": b"ALL", b"READ-TIMEOUT": 30000,
+    assert chosen == usual | {b"READ": b"ONE", b"WRITE": b"ALL", b"SLOPPY": b"yes", b"READ-TIMEOUT": 30000,
                               b"WRITE-TIMEOUT": 30000}
     client.config_set("read-request-timeout", 4000)
     client.config_set("read-request-timeout", 5000)

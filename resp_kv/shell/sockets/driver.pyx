@@ -914,7 +914,8 @@ cdef class Driver(Links):
     cdef bint may_sync_here(self) noexcept:
         """Return whether the loop may block for a sync, since that holds up nobody who does not need one."""
         return (self.store.tracks_unsynced and not self.behind and self.syncer.is_quick()
-                and self.traffic.turn_ns >= self.bystander_ns + self.bystander_gap_ns and self.syncer.is_idle())
+                and self.traffic.turn_ns >= self.bystander_ns + self.bystander_gap_ns
+                and self.syncer.is_idle())
 
     cdef bint is_sync_left(self) noexcept:
         """Return whether replies wait for a sync that `ask_for_sync` has left to the loop."""

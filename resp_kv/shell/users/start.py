@@ -7,6 +7,7 @@ from typing import Any
 
 from resp_kv import commands
 from resp_kv.config import user_lines
+from resp_kv.member.users.saved import FILE as USERS_FILE
 from resp_kv.shell.durable_file import read_file
 from resp_kv.shell.folder_version import has_topology
 from resp_kv.shell.user_file import read_users
@@ -58,10 +59,8 @@ def saved_and_known(directory: str) -> tuple[Values, Values]:
     readable record starts from its files, so both are empty then."""
     if not has_topology(directory):
         return {}, {}
-    from resp_kv.member.users.saved import FILE  # a single node does without it
-
     try:
-        fields = json.loads(read_file(os.path.join(directory, FILE)) or b"")
+        fields = json.loads(read_file(os.path.join(directory, USERS_FILE)) or b"")
         saved = UserSet(baseline_in(fields["baseline"]), entries_in(fields["saved"])).saved_values()
         return saved, {key: entry.rules for key, entry in entries_in(fields["sources"]).items()}
     except (OSError, ValueError, TypeError, KeyError, AttributeError, OverflowError):

@@ -16,7 +16,9 @@ NUMBERS = count()
 
 
 def evicting(databases="0", policy="allkeys-lru", bound=BOUND):
-    return "--eviction-databases", databases, "--eviction-disk-bytes", str(bound), "--eviction-policy", policy
+    """Nodes that only cache may do without synced writes. A later directive overrides that."""
+    return ("--eviction-databases", databases, "--eviction-disk-bytes", str(bound),
+            "--eviction-policy", policy, "--appendfsync", "everysec")
 
 
 def command(*words):

@@ -47,7 +47,7 @@ def test_each_folder_stays_within_the_bound(tmp_path, database, make, value_byte
 
 @pytest.mark.parametrize("times", [1.3, pytest.param(10, marks=LONG)])
 def test_a_node_is_down_and_returns_no_evicted_key(tmp_path, times):
-    with Cluster(tmp_path, *evicting(), *FEW_PARTITIONS, *PATIENT) as cluster:
+    with Cluster(tmp_path, *evicting(), *FEW_PARTITIONS, *PATIENT, "--appendfsync", "always") as cluster:
         old, _ = fill(cluster.nodes, strings(10_000), 0.55 * BOUND)
         keys = [b"key:%d" % number for number in old]
         cluster.catch_up()

@@ -40,6 +40,7 @@ def no_system_authorities(monkeypatch):
 def inputs(tmp_path_factory):
     """A folder with an export, a backup and a policy, and the URL of a Redis if one is installed."""
     folder = tmp_path_factory.mktemp("inputs")
+    layout.write(folder, layout.settle(folder, layout.Wish(3, free_port(3))))
     with Node(tmp_path_factory.mktemp("origin")) as node:
         client = node.client()
         client.mset({f"key:{number}": number for number in range(KEYS - 2)})
@@ -49,7 +50,6 @@ def inputs(tmp_path_factory):
         assert run("export", folder / "dump.rdb", "--from", f"redis://127.0.0.1:{node.port}")[0] == 0
         assert run("backup", folder / "backups", "--at", f"127.0.0.1:{node.port}")[0] == 0
     (folder / "policy.toml").write_text("every-seconds = 0.2\n")
-    layout.write(folder, layout.settle(folder, layout.Wish(3, free_port(3))))
     with ExitStack() as stack:
         url = None
         if shutil.which("redis-server"):

@@ -13,8 +13,8 @@ from tests.resp_kv.rig import ReplyError
 
 WHOLE = numbers_of([1], 1)[1]
 MINORITY = (2, 3)
-WRITES = ["SET k 2", "DEL k", "MSET k 2 {k}j 2", "INCR k", "APPEND k 2", "EXPIRE k 100", "KV.SET k 2", "LPOP l",
-          "BLPOP l 1", "HSET h f 2", "XADD x * f 1", "RENAME k {k}j", "SORT l STORE {l}j"]
+WRITES = ["SET k 2", "DEL k", "MSET k 2 {k}j 2", "INCR k", "APPEND k 2", "EXPIRE k 100", "KV.SET k 2",
+          "LPOP l", "BLPOP l 1", "HSET h f 2", "XADD x * f 1", "RENAME k {k}j", "SORT l STORE {l}j"]
 DECIDING = ["SET j 2 NX", ("EVAL", "return redis.call('INCR', 'k')", 1, "k"), "FLUSHDB"]
 READS = ["GET k", "MGET k {k}j", "EXISTS k", "TTL k", "LRANGE l 0 -1", "HGET h f", "KV.GET k", "DBSIZE",
          "KEYS *", "SCAN 0", "SCAN 0 COUNT 1000000", "RANDOMKEY"]

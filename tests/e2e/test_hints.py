@@ -84,7 +84,7 @@ def test_fallbacks_stand_in_for_two_replicas_that_are_down(tmp_path):
 
         five.kill(left)                                 # only the fallbacks have the write now
         for number in lost:
-            five.start(number)
+            five[number].start()
         eventually(lambda: accepted(lambda: five[lost[0]].client().get("cart")) == b"milk")
 
 

@@ -146,12 +146,14 @@ def test_a_set_does_not_wait_again_for_a_leader_that_is_known_to_be_silent(nodes
     assert pending.is_done() and nodes.finish(pending) == b"OK"
 
 
-def test_a_set_does_not_wait_for_an_election_that_a_lost_disk_prevents(nodes):
+@pytest.mark.parametrize("is_sloppy", [False, True])
+def test_a_set_fails_where_a_lost_disk_prevents_an_election_unless_fallbacks_are_chosen(nodes, is_sloppy):
     warm_up(nodes, "SET n 1")
     nodes.split([0], [1, 2, 3])
     nodes.restart(2, wipe=True)
     nodes.split([0], [1, 2, 3])
-    assert nodes.ask(1, "SET n 2") == b"OK"
+    nodes[1].coordinator.defaults.sloppy = nodes[1].coordinator.defaults.sloppy_spread = is_sloppy
+    assert (nodes.ask(1, "SET n 2") == b"OK") == is_sloppy
 
 
 def keep_busy(nodes, work, until, keys=0):

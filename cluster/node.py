@@ -193,7 +193,7 @@ class ClusterNode(membership.Events):
         self.coordinator.defaults.overlaps_syncs = document.cluster_version >= OVERLAPPED_SYNCS
         self.coordinator.leases.use_document(document)
         self.coordinator.leases.bypasses.note_unknown_levels()
-        self.coordinator.use_members(list(document.members), me, actor, plans)
+        self.coordinator.use_members(list(document.counted_members), me, actor, plans)
         self.coordinator.affinity.use_members(list(document.present))
         gone = [member for member, standing in enumerate(document.standings) if standing.state == GONE]
         self.hints.use_members(count, gone)

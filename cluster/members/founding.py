@@ -90,6 +90,7 @@ class Founding:
         self.may_found_alone = True                  # even without data
         self.seeds = Seeds(self.me, seeds)
         self.words = {}                              # address -> the last Newcomer from there
+        self.shared_ports = {}                       # address -> the port that this one shares, or 0
 
     @property
     def others(self):
@@ -150,7 +151,7 @@ class Founding:
         places = [word.place for word in self.met() if word.has_data]
         return sorted([*places, self.me] if self.has_data else places)
 
-    def hear(self, newcomer):
+    def hear(self, newcomer, shared_port=0):
         """The last word of a node counts, and at an address that of the last node."""
         place = newcomer.place
         for address in self.others:
@@ -158,6 +159,7 @@ class Founding:
             if self.seeds.leads_to(address, place) or (
                     before is not None and place.is_at((before.place.ip, before.place.bus_port))):
                 self.words[address] = newcomer
+                self.shared_ports[address] = shared_port
 
     def to_meet(self):
         """Addresses of founders that do not agree yet, as far as this node knows."""
@@ -205,14 +207,16 @@ class Founding:
         return document.members[member].node_id == self.me.node_id and (
             self.was_member or all(where.old == (member,) for where in document.assignments))
 
-    def document(self):
-        """The document, once there is one; else None. Raises DocumentError where the founders cannot
-        make a cluster."""
+    def document(self, shared_port=0):
+        """The document, once there is one; else None. `shared_port` is this node's own. Raises DocumentError
+        where the founders cannot make a cluster."""
         if len(self.words) < len(self.others) or self.to_meet() or self.complaint():
             return None
         if self.is_listening or self.claimed_by or (self.with_data() and not self.has_data):
             return None
         partitions, replication, distinct, databases, cluster_version = self.settings
+        ports = [(word.place.node_id, self.shared_ports[address]) for address, word in self.words.items()]
         document = found(self.members(), partitions, replication, self.place, distinct,
-                         self.databases if self.has_data else databases, cluster_version)
+                         self.databases if self.has_data else databases, cluster_version,
+                         [*ports, (self.me.node_id, shared_port)])
         return copied_from(document, document.indices[self.me.node_id]) if self.has_data else document

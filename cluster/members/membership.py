@@ -156,6 +156,9 @@ class Membership:
         self.newer_self = 0     # generation of another process with this node's id, if one was met
         self.bytes_sent = self.bytes_received = 0
         self.stopwatches = defaultdict(Stopwatch)      # by member
+        # The port that a node shares with the other processes of its server, or 0. Only the handshake tells
+        # it, so the shell puts another function here, which knows this node and the sender of a payload.
+        self.shared_port_of = lambda node_id: 0
         self.receivers = {
             ROUND: self.receive_round, ANSWER: self.receive_round, FOUNDING: self.receive_founding,
             FOUNDING_ANSWER: self.receive_founding, DOCUMENT: self.receive_document,
@@ -352,7 +355,7 @@ class Membership:
         if self.complaint not in ("", before):
             self.events.on_refusal(self.complaint)
         try:
-            document = self.founding.document()
+            document = self.founding.document(self.shared_port_of(self.me.node_id))
         except DocumentError as error:
             self.stay_out(str(error))
             return
@@ -385,7 +388,7 @@ class Membership:
             raise BadGossip(f"{from_id} speaks for {newcomer.place.node_id}")
         if self.document is not None:
             return self.receive_homeless(newcomer)
-        self.founding.hear(newcomer)
+        self.founding.hear(newcomer, self.shared_port_of(from_id))
         # A node that founds alone has no word for a newcomer, which asks again and is admitted then.
         is_answered = payload[:1] == FOUNDING and not self.founding.may_be_alone()
         return self.own_word(FOUNDING_ANSWER) if is_answered else None

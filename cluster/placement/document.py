@@ -7,7 +7,8 @@
      "assignments": [[since, stage, [replica, ...], [new replica, ...]], ...],     where partitions are
      "target": {partition: [replica, ...]},      where they shall be, if that is elsewhere
      "databases": [number, ...],                 as databases.py has them; only if some are whole, in format 3
-     "cluster_version": 2}                       only if it is above 1, in format 4
+     "cluster_version": 2,                       only if it is above 1, in format 4
+     "shared_ports": [[number, port], ...]}      only if some members are `processes`, from version 6 on
 
 It is one immutable value; a change makes another one with the next epoch. The first document is computed
 by each founder for itself (`found`), so it must come out equal from the same members in any order:
@@ -32,11 +33,12 @@ from mmh3 import hash64
 
 from cluster.placement.assignment import AT_REST, FILLED, Assignment, at_rest
 from cluster.placement.claim import claim
-from cluster.placement.cluster_version import FIRST, NEWEST
+from cluster.placement.cluster_version import COPIES_ON_ONE_MACHINE, FIRST, NEWEST
 from cluster.placement.copies import machines_of, shortage
 from cluster.placement.databases import SPREAD, check_databases
 from cluster.placement.errors import DocumentError, need
 from cluster.placement.keys import SLOTS
+from cluster.placement.machines import by_server, counts_servers
 from cluster.placement.member import (
     DEAD,
     GONE,
@@ -75,6 +77,7 @@ class Document:
     target: tuple            # member numbers, for each partition
     databases: tuple = SPREAD          # the physical number of each
     cluster_version: int = FIRST
+    shared_ports: tuple = ()           # (number, port) of each process of a server, ascending
 
     @cached_property
     def json(self):
@@ -83,7 +86,8 @@ class Document:
             "format": FORMAT_WITH_DATABASES, "databases": self.databases}
         version = {} if self.cluster_version == FIRST else {
             "format": FORMAT_WITH_VERSION, "cluster_version": self.cluster_version}
-        return json.dumps(databases | version | {
+        ports = {"shared_ports": self.shared_ports} if self.shared_ports else {}
+        return json.dumps(databases | version | ports | {
             "epoch": self.epoch, "cluster_id": self.cluster_id, "partitions": self.partitions,
             "replication": self.replication, "distinct_servers": self.distinct_servers, "voters": self.voters,
             "members": [fields_of(member) | standing._asdict()
@@ -128,6 +132,16 @@ class Document:
         """Whether its members, with those that are gone, are of several data centres. No join ends that
         (`free_number`). Only a lone member can, by changing its own, and no other node relies on it then."""
         return len({member.dc for member in self.members}) > 1
+
+    @cached_property
+    def counts_servers(self):
+        """Whether all members that stay are on one machine, and each server counts as one (machines.py)."""
+        return counts_servers(self.members, self.standings, self.cluster_version)
+
+    @cached_property
+    def counted_members(self):
+        """The members, each on the machine that it counts as when copies are placed and counted."""
+        return by_server(self.members, dict(self.shared_ports)) if self.counts_servers else self.members
 
     def at(self, address):
         """The member whose address was (host, bus port) when it joined, or None."""
@@ -174,23 +188,34 @@ def fields_of(member):
     return {name: value for name, value in member._asdict().items() if value or name != "cluster_client_port"}
 
 
+def shared_ports_of(ports, cluster_version):
+    """Return the field of a document for {number: port}, where 0 stands for a node that shares none."""
+    if cluster_version < COPIES_ON_ONE_MACHINE:
+        return ()
+    return tuple(sorted([(number, port) for number, port in ports.items() if port]))
+
+
 def cluster_id_of(members):
     """The cluster's name follows from its founders."""
     return sha1(",".join(sorted(member.node_id for member in members)).encode()).hexdigest()
 
 
 def found(members, partitions, replication, place=claim, distinct_servers=True, databases=SPREAD,
-          cluster_version=NEWEST):
+          cluster_version=NEWEST, shared_ports=()):
     """The first document of a cluster of these members, in any order.
 
-    `place` is called as `claim` is; tests give simpler ones. Raises DocumentError where the members
-    do not make a cluster (an id or address twice, too few machines in a data centre that was named, ...).
+    `place` is called as `claim` is; tests give simpler ones. `shared_ports` are pairs of a node id and the
+    port that this node shares. Raises DocumentError where the members do not make a cluster (an id or address
+    twice, too few machines in a data centre that was named, ...).
     """
     # Weights came over the wire as floats, or from the configuration as they were written there.
     members = tuple(sorted(member._replace(weight=float(member.weight)) for member in members))
     standings = (Standing(),) * len(members)
     check_members(members, standings, 1)
-    holders = [member.holder for member in members]
+    numbers = {member.node_id: number for number, member in enumerate(members)}
+    ports = shared_ports_of({numbers[node_id]: port for node_id, port in shared_ports}, cluster_version)
+    is_by_server = counts_servers(members, standings, cluster_version)
+    holders = [member.holder for member in (by_server(members, dict(ports)) if is_by_server else members)]
     try:
         if isinstance(replication, dict) and (
                 complaint := shortage(machines_of(holders, distinct_servers), replication)):
@@ -204,7 +229,7 @@ def found(members, partitions, replication, place=claim, distinct_servers=True, 
         replication=dict(replication) if isinstance(replication, dict) else replication,
         distinct_servers=distinct_servers, members=members, standings=standings,
         voters=choose_voters(members, standings), assignments=tuple(map(at_rest, target)), target=target,
-        databases=databases, cluster_version=cluster_version))
+        databases=databases, cluster_version=cluster_version, shared_ports=ports))
 
 
 def from_json(text):
@@ -247,7 +272,8 @@ def document_in(fields):
         members=tuple([Member(**row) for row in rows]), standings=standings,
         voters=tuple([(number, disk) for number, disk in fields["voters"]]), assignments=assignments,
         target=target, databases=tuple(fields.get("databases", SPREAD)),
-        cluster_version=fields.get("cluster_version", FIRST))
+        cluster_version=fields.get("cluster_version", FIRST),
+        shared_ports=tuple([(number, port) for number, port in fields.get("shared_ports", ())]))
 
 
 def placements_in(rows, wishes):
@@ -280,6 +306,8 @@ def checked(document):
     check_databases(document.databases, document.partitions)
     check_replication(document.replication)
     check_members(document.members, document.standings, document.epoch)
+    need(all(is_number(number, 0, len(document.members) - 1) and is_number(port, 1, 65535)
+             for number, port in document.shared_ports), "shared_ports")
     check_voters(document)
     check_assignments(document)
     return document

@@ -35,7 +35,7 @@ def next_replicas(document, partition, newcomer=None):
 def distance(document, leaver, newcomer):
     """Who goes first for a newcomer: one on the same machine, so that no two copies are there for a while;
     one that is dead; one in the same data centre, since levels count there."""
-    one, other = document.members[leaver].holder, document.members[newcomer].holder
+    one, other = document.counted_members[leaver].holder, document.counted_members[newcomer].holder
     return (one.server != other.server, document.standings[leaver].state != DEAD, one.dc != other.dc, leaver)
 
 

@@ -37,8 +37,9 @@ class Admission:
             return None
         self.asked[place.node_id] = None
         now_ms, places = self.env.clock.now_ms, self.membership.places()
+        shared_port = self.membership.shared_port_of(place.node_id)
         self.register.change(
-            lambda document: joined(document, place, now_ms, self.hint_window_ms, places),
+            lambda document: joined(document, place, now_ms, self.hint_window_ms, places, shared_port),
             lambda sentence: self.decided(place, sentence))
         return None
 

@@ -14,11 +14,13 @@ from dataclasses import replace
 from cluster.placement.assignment import FILLING, at_rest
 from cluster.placement.claim import claim
 from cluster.placement.copies import copies_in, machines_of, shortage
+from cluster.placement.document import shared_ports_of
 from cluster.placement.errors import DocumentError
 from cluster.placement.member import DEAD, GONE, IN, LEAVING, MEMBERS_MAX, Standing, check_member
 from cluster.placement.moving import is_first_copy
 from cluster.placement.placement import Placement
 from cluster.placement.voters import choose_voters
+from cluster.topology.redundancy import is_exposed
 from cluster.versions.hlc import actor_of
 from cluster.versions.writers import names_of
 
@@ -33,16 +35,18 @@ class Refused(Exception):
 
 # -- who is a member ------------------------------------------------------------------------------
 
-def joined(document, member, now_ms, hint_window_ms, places=None):
+def joined(document, member, now_ms, hint_window_ms, places=None, shared_port=0):
     """With a new member, which gets its share. `places`: {number: Member} with the newest addresses of the
-    others, some of which may be those of others before."""
+    others, some of which may be those of others before. `shared_port`: that of its server, if it is one of
+    several processes."""
     if member.node_id in document.indices:
         return None
     document = at_newest_places(document, places or {})
     check_newcomer(document, member)
     number = free_number(document, now_ms - hint_window_ms)
     epoch = document.epoch + 1
-    return claimed(document, **placed_at(document, number, member, Standing(IN, epoch)))
+    return claimed(document, **placed_at(document, number, member, Standing(IN, epoch)),
+                   shared_ports=with_shared_port(document, number, shared_port))
 
 
 def at_newest_places(document, places):
@@ -157,6 +161,13 @@ def renewed(document, number, disk):
         document, number, member._replace(disk=disk), document.standings[number]))
 
 
+def regrouped(document, number, shared_port):
+    """The member has been restarted as one of several processes, on another shared port, or alone. The others
+    of its server follow one by one, so nothing moves before the document is `corrected`."""
+    ports = with_shared_port(document, number, shared_port)
+    return None if ports == document.shared_ports else following_of(document, shared_ports=ports)
+
+
 # -- how much, and how often ----------------------------------------------------------------------
 
 def reweighed(document, number, weight):
@@ -173,7 +184,7 @@ def replicated(document, replication):
     """With another number of copies of each key."""
     if document.replication == replication:
         return None
-    staying = [member.holder for member, standing in zip(document.members, document.standings)
+    staying = [member.holder for member, standing in zip(document.counted_members, document.standings)
                if standing.state == IN]
     complaint = shortage(machines_of(staying, document.distinct_servers), replication)
     if complaint:
@@ -181,10 +192,15 @@ def replicated(document, replication):
     return claimed(document, replication=replication)
 
 
+def corrected(document):
+    """With a new target, if the loss of one machine or server would take more than it has to."""
+    return claimed(document) if is_exposed(document) else None
+
+
 def aborted(document):
     """Partitions stay where they are. What is read at its new place already goes on to it; who was leaving
     stays, and who is dead still has to be made good for. Copying a founder's data goes on, too: without it
-    there would be a single copy."""
+    there would be a single copy. Where the partitions would stay exposed, they get a new target."""
     epoch = document.epoch + 1
     assignments = tuple([at_rest(where.old, epoch) if where.stage == FILLING and not is_first_copy(where)
                          else where for where in document.assignments])
@@ -195,17 +211,25 @@ def aborted(document):
                     for where, wish in zip(assignments, document.target)])
     if (assignments, standings, target) == (document.assignments, document.standings, document.target):
         return None
-    return following_of(document, assignments=assignments, standings=standings, target=target)
+    following = following_of(document, assignments=assignments, standings=standings, target=target)
+    if not is_exposed(following):
+        return following
+    rows = [where.new for where in assignments]
+    return claimed(document, rows, assignments=assignments, standings=standings)
 
 
-def upgraded(document, version, promisers):
-    """With a higher cluster version, which the nodes with the ids in `promisers` have on their disks."""
+def upgraded(document, version, promisers, shared_ports=()):
+    """With a higher cluster version, which the nodes with the ids in `promisers` have on their disks, and a
+    target that fits it. `shared_ports` are pairs of a node id and the port that this node shares."""
     if document.cluster_version >= version:
         return None
     for member, standing in zip(document.members, document.standings):
         if standing.state in (IN, LEAVING) and member.node_id not in promisers:
             raise Refused(f"{member.ip}:{member.port} has joined meanwhile: try again")
-    return following_of(document, cluster_version=version)
+    ports = {document.indices[node_id]: port for node_id, port in shared_ports if node_id in document.indices}
+    fields = {"cluster_version": version, "shared_ports": shared_ports_of(ports, version)}
+    following = following_of(document, **fields)
+    return claimed(document, **fields) if is_exposed(following) else following
 
 
 def recovered(document, dead):
@@ -227,6 +251,10 @@ def standing_as(document, number, state):
                      document.standings[number]._replace(state=state))
 
 
+def with_shared_port(document, number, port):
+    return shared_ports_of(dict(document.shared_ports) | {number: port}, document.cluster_version)
+
+
 def following_of(document, **fields):
     """The next document, with voters that fit its members."""
     following = replace(document, epoch=document.epoch + 1, **fields)
@@ -242,7 +270,7 @@ def claimed(document, rows=None, **fields):
     following = following_of(document, **fields)
     rows = rows or [where.new for where in document.assignments]
     staying = [number for number, standing in enumerate(following.standings) if standing.state == IN]
-    members = following.members
+    members = following.counted_members
     try:
         placed = claim([members[number].holder for number in staying], following.partitions,
                        following.replication, Placement([member.holder for member in members], rows),
@@ -263,12 +291,16 @@ def forced(name, document, number):
 
 
 def check_copies(document, following, override, risk=""):
-    """Fewer copies than there shall be are an accident, unless somebody says that they are not."""
+    """Fewer copies than there shall be, or copies on a single machine, are an accident, unless somebody says
+    that they are not."""
     before, after = min(map(len, document.target)), min(map(len, following.target))
     if after < before:
         raise Refused(f"{copies_in(document.replication)} copies of each key are wanted, and the machines "
                       f"that are left have room for {after}: add a node first, or lower the replication "
                       f"factor. To go on with fewer copies{risk}: {override}")
+    if before > 1 and following.counts_servers and not document.counts_servers:
+        raise Refused("all copies of each key would be on one machine: add a node first, on another one. "
+                      f"To go on with one machine{risk}: {override}")
 
 
 def check_majorities(document, override):

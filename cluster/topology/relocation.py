@@ -57,14 +57,16 @@ def fit_together(document: Document, members: Sequence[Member]) -> bool:
 def with_members(document: Document, members: tuple[Member, ...]) -> Document:
     """Partitions stay unless the failure domains have changed. Where too few machines are left, replicas that
     share one are kept if dropping them gains nothing: they still count for quorums, and need not be copied
-    again when the node moves on."""
+    again when the node moves on. Neither are any dropped when the first node of a cluster on one machine
+    names another, since the rest may follow. If that state lasts, upkeep.py corrects it."""
     unmoved: Document = following_of(document, members=members)
     if failure_domains(members) == failure_domains(document.members):
         return unmoved
     with suppress(Refused):
         target = claimed(document, members=members).target
         loses_replicas = min(map(len, target)) < min(map(len, document.target))
-        if not loses_replicas or fewest_copies(unmoved, target) > fewest_copies(unmoved, document.target):
+        gains_machines = fewest_copies(unmoved, target) > fewest_copies(unmoved, document.target)
+        if not loses_replicas or (gains_machines and not document.counts_servers):
             return replace(unmoved, target=target)
     return unmoved
 

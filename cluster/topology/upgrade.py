@@ -32,6 +32,7 @@ QUESTION, ANSWER = struct.Struct("<H"), struct.Struct("<HH")
 class Answer(NamedTuple):
     newest: int
     promised: int
+    shared_port: int               # from the handshake
 
 
 @dataclass
@@ -91,13 +92,14 @@ class Upgrade:
             if member != me:
                 self.membership.send(self.membership.address_of(member), question)
         self.promise(attempt.version)
-        attempt.answers[self.membership.me.node_id] = Answer(self.newest, self.promised)
+        own_id = self.membership.me.node_id
+        attempt.answers[own_id] = Answer(self.newest, self.promised, self.membership.shared_port_of(own_id))
         self.go_on(attempt)
 
     def receive_answer(self, from_id: str, payload: bytes, now_ms: int) -> None:
-        answer = Answer(*fields_in(payload, ANSWER))
+        newest, promised = fields_in(payload, ANSWER)
         if self.attempt is not None:
-            self.attempt.answers[from_id] = answer
+            self.attempt.answers[from_id] = Answer(newest, promised, self.membership.shared_port_of(from_id))
             self.go_on(self.attempt)
 
     def go_on(self, attempt: Attempt) -> None:
@@ -106,8 +108,10 @@ class Upgrade:
         if attempt.version:
             attempt.is_deciding = True
             promisers = [self.id_of(member) for member in self.members()]
-            self.register.change(partial(upgraded, version=attempt.version, promisers=promisers),
-                                 partial(self.end, attempt))
+            ports = [(node_id, attempt.answers[node_id].shared_port) for node_id in promisers]
+            self.register.change(
+                partial(upgraded, version=attempt.version, promisers=promisers, shared_ports=ports),
+                partial(self.end, attempt))
             return
         known = {member: attempt.answers[self.id_of(member)].newest for member in self.members()}
         version = max(known.values())

@@ -101,14 +101,12 @@ spec:
       terminationGracePeriodSeconds: 86400       # who leaves hands over its data first, however long that takes
       securityContext:
         {runAsUser: 1000, runAsNonRoot: true, fsGroup: 1000, seccompProfile: {type: RuntimeDefault}}
-      affinity:
+      affinity:                      # a pod stays Pending until it has a machine of its own; on a laptop, remove this
         podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-          - weight: 100
-            podAffinityTerm:
-              topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {app: resp-kv}
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - topologyKey: kubernetes.io/hostname
+            labelSelector:
+              matchLabels: {app: resp-kv}
       initContainers:
       - name: prepare                # empties the volume of a node that has left
         image: resp-kv
@@ -153,7 +151,7 @@ spec:
           --cluster-shared-users, "yes",         # a new pod takes the users and the password of the others
           --cluster-announce-ip, $(POD_IP), --cluster-announce-hostname, $(POD_NAME).kv,
           --node-rack, $(MACHINE),
-          --node-server, $(MACHINE),             # copies of a key never share a machine
+          --node-server, $(MACHINE),
           --sentinel-port, "26379", --sentinel-read-port, "8379",
           --metrics-port, "9479", --metrics-bind, 0.0.0.0]
         ports:

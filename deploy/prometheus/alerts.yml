@@ -41,7 +41,7 @@ groups:
     for: 10m
     labels: {severity: warning}
     annotations:
-      summary: "Some keys are on only {{ $value }} machines, fewer than the replication factor"
+      summary: "Some keys have only {{ $value }} separate copies, fewer than the replication factor"
       description: "Nodes share a machine or a node-server, machines are missing, or copies are still being made. resp-kv status says which."
   - alert: RespKvWritesRefused
     expr: resp_kv_writes_refused == 1

@@ -5,8 +5,8 @@
       process 2, 3, ...     data in `dir`/process-2, ...: they found a cluster with it, or join an older one
 
 The kernel gives each connection to the shared port to one of them (SO_REUSEPORT), and every node serves every
-key. Each has a port of its own as well, by which cluster clients go to the right one at once. All stand on
-one machine, so no two hold copies of one key. Each is handed its settings as a configuration file on standard
+key. Each has a port of its own as well, by which cluster clients go to the right one at once. All share one
+folder, so no two hold copies of one key. Each is handed its settings as a configuration file on standard
 input: passwords are on no command line, and the file that was named is read once. What changes later is in a
 record that all of them share, and that this process keeps open (shell/processes/).
 

@@ -432,8 +432,8 @@ cluster("node-weight", Weight(), "1",
         "Share of the data that this node takes when it joins, relative to the others; KV.WEIGHT changes "
         "it.", ours=True, needs=CLUSTER)
 cluster("node-server", Label(), "",
-        "Name of the machine under this node; nodes of one machine never hold copies of the same "
-        "key. Empty: its address.", ours=True, needs=CLUSTER)
+        "Name of the machine under this node; a machine holds one copy of a key, unless all nodes are on "
+        "it. Empty: its address.", ours=True, needs=CLUSTER)
 cluster("cluster-redirect", Enum("auto", "yes", "no"), "auto",
         "Whether to answer MOVED for a key of which CLUSTER SLOTS names another node, instead of serving it "
         "here with one hop more. auto: on cluster-client-port; without that port, only where a client seems "

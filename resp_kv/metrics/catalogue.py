@@ -128,7 +128,8 @@ GROUPS = {
         gauge("halted", "1 if this node has found a broken invariant, and serves no keys until a restart."),
     ),
     "Cluster replication": (
-        gauge("copies", "The fewest machines that hold any key. One that is down counts until its removal."),
+        gauge("copies", "The fewest machines that hold any key, or nodes if all are on one machine. One that "
+                        "is down counts until its removal."),
         gauge("copies_available", "The fewest copies of any key on nodes that are neither down nor behind."),
         gauge("copies_wanted", "The replication factor, of all data centres together."),
         gauge("slots_unserved", "Slots, of 16384, that have too few reachable replicas."),

@@ -20,6 +20,7 @@ from tests.deploy.kubernetes import ROOT, Kubernetes, missing
 
 MANIFEST = ROOT / "deploy" / "kubernetes" / "cluster.yaml"
 KEYS = 2000
+PODS_MAX = 4                   # each needs a machine
 READY_S = 600
 PASSWORD = secrets.token_hex(16)
 
@@ -28,7 +29,7 @@ def main(*images):
     reason = missing() if images else __doc__
     if reason:
         sys.exit(reason)
-    with tempfile.TemporaryDirectory() as folder, Kubernetes(folder, images) as kubernetes:
+    with tempfile.TemporaryDirectory() as folder, Kubernetes(folder, images, PODS_MAX) as kubernetes:
         kubernetes.kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted")
         kubernetes.kubectl("create", "secret", "generic", "resp-kv", f"--from-literal=password={PASSWORD}",
                            f"--from-literal=cluster-secret={secrets.token_hex(32)}")
@@ -39,12 +40,12 @@ def main(*images):
                 kv.set(f"key:{number}", number)
         kubernetes.kubectl("delete", "pod", "kv-0", "kv-1", "kv-2", "--now")      # else they would take turns
         check(kubernetes, "all pods deleted at once: new ones with other addresses", 3)
-        for pods in (4, 3, 4):
+        for pods in (PODS_MAX, 3, PODS_MAX):
             kubernetes.kubectl("scale", "statefulset", "kv", f"--replicas={pods}")
             check(kubernetes, f"scaled to {pods}", pods)
         kubernetes.kubectl("rollout", "restart", "statefulset", "kv")
         kubernetes.kubectl("rollout", "status", "statefulset", "kv", f"--timeout={READY_S}s")
-        check(kubernetes, "each pod restarted", 4)
+        check(kubernetes, "each pod restarted", PODS_MAX)
 
 
 def check(kubernetes, title, pods):

@@ -2,7 +2,7 @@
 
     clients, kubectl              10.B.C.254    routes to every pod
     place 0: etcd, API server, controllers, scheduler, names.py
-    place 1, 2, 3: containerd, kubelet, kube-proxy            pods 10.244.PLACE.0/24
+    place 1, 2, ...: containerd, kubelet, kube-proxy          pods 10.244.PLACE.0/24
 
 Each place has network, mounts and processes of its own (machine.sh), so killing its first process is what a
 power cut is to a machine. Everything that Kubernetes does is done by its own programs, but for three things:

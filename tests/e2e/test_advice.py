@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from typer.testing import CliRunner
 
+from cluster.placement.cluster_version import OLDEST
 from resp_kv.cli import departure, pod
 from resp_kv.cli.app import app
 from tests.e2e import forking
@@ -116,9 +117,9 @@ def test_a_dead_node_of_three_is_replaced_and_a_fourth_brings_fallbacks(tmp_path
 
 
 @pytest.mark.long
-def test_nodes_on_one_address_keep_one_copy_until_each_names_its_machine(tmp_path):
+def test_older_nodes_on_one_address_keep_one_copy_until_each_names_its_machine(tmp_path):
     metrics = free_port()
-    with Cluster(tmp_path, *QUICK, "--node-server", "") as cluster:
+    with Cluster(tmp_path, *QUICK, "--node-server", "", "--cluster-version", str(OLDEST)) as cluster:
         first = at(cluster[0])
         cluster[0].client().set("a", "1")
         assert "copies of each key: 1 " in run("cluster", "status", "--at", first)[1]

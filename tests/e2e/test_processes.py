@@ -9,6 +9,7 @@ import redis
 
 from tests.e2e.cluster import FEW_PARTITIONS
 from tests.e2e.server import Node, eventually
+from tests.e2e.test_advice import topology
 from tests.e2e.two_servers import free_port
 
 pytestmark = pytest.mark.slow
@@ -56,6 +57,7 @@ def test_each_serves_every_key_and_a_second_pair_is_refused(pair, tmp_path):
         assert sorted(node.port for node in client.get_nodes()) == [pair.port + 1, pair.port + 2]
         assert sum(int(client.get(f"k{number}")) for number in range(100)) == sum(range(100)) + 1
     assert "2 members" in pair.log and "of 3 copies" not in pair.log
+    assert topology(pair)["copies"] == 1
     second = new_pair(tmp_path / "second")
     second.port = pair.port
     second.start(wait=False)

@@ -96,6 +96,15 @@ def test_secrets_reach_a_node_on_no_command_line(tmp_path, name):
     assert not {"--requirepass", "--cluster-secret"} & set(words)
 
 
+def test_no_two_pods_are_put_on_one_machine():
+    yaml = pytest.importorskip("yaml")
+    *_, last = yaml.safe_load_all((ROOT / "deploy" / "kubernetes" / "cluster.yaml").read_text())
+    pod = last["spec"]["template"]
+    [term] = pod["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+    assert term["topologyKey"] == "kubernetes.io/hostname"
+    assert term["labelSelector"]["matchLabels"] == pod["metadata"]["labels"]
+
+
 def test_a_pod_that_fails_a_probe_is_not_given_the_time_for_a_handover():
     yaml = pytest.importorskip("yaml")
     objects = yaml.safe_load_all((ROOT / "deploy" / "kubernetes" / "cluster.yaml").read_text())

@@ -90,11 +90,18 @@ class Adviser(NamedTuple):
 
     def is_one_server(self) -> bool:
         """Return whether copies are missing only because all members are the `processes` of one server. Other
-        nodes that share a machine name it in `shared-machines`."""
-        machines = [member.get("server") for member in self.topology.get("members", ())
-                    if member.get("standing") == IN]
+        nodes that share a machine have several copies, or name it in `shared-machines`."""
         is_unexplained = self.topology.get("shortage") and self.topology.get("shared-machines") == []
-        return bool(is_unexplained) and len(set(machines)) == 1 < len(machines)
+        return bool(is_unexplained and self.only_machine() and not self.has_several_copies())
+
+    def has_several_copies(self) -> bool:
+        return bool(self.topology.get("copies", 0) > 1)
+
+    def only_machine(self) -> str:
+        """Return the name of the machine, if there are several members and all that stay are on one."""
+        machines = [member.get("server", "") for member in self.topology.get("members", ())
+                    if member.get("standing") == IN]
+        return str(machines[0]) if len(set(machines)) == 1 < len(machines) else ""
 
     def for_lost_majority(self) -> Iterator[str]:
         if not self.has_lost_majority():

@@ -23,7 +23,7 @@ from resp_kv.cli.running.imports import stopped_imports
 from resp_kv.cli.running.layouts import for_layout
 from resp_kv.cli.running.mixed_use import of_mixed_use
 from resp_kv.cli.running.one_redis import SETTINGS, of_whole_databases, whole_databases
-from resp_kv.cli.running.placement import for_partitions, of_placement
+from resp_kv.cli.running.placement import for_one_machine, for_partitions, of_placement
 from resp_kv.cli.running.slow_commands import by_cause, lines_about_slow_commands, slow_commands_of
 from resp_kv.cli.running.status import ASK_S, ATTENTION, complaints, look
 from resp_kv.cli.running.unused_directives import advice_about_directives
@@ -55,10 +55,11 @@ def doctor(at, password, as_json):
                 nodes.append(about(address, info, password))
             except Failure as failure:
                 findings.append(f"{address} was not checked: {failure}")
-        if is_one_server(nodes, sight.members):
+        if is_one_server(nodes, sight.members) and not sight.adviser.has_several_copies():
             findings = [each for each in findings if each not in sight.adviser.for_missing_copies()]
             recommendations.append("these nodes are the processes of one server, so each key has one copy, "
                                    "as on a single node. Add machines to survive the loss of this one")
+        recommendations += for_one_machine(sight.adviser)
         findings += of_nodes(nodes, sight.adviser)
         exposed, advised = access.of_access(nodes)
         findings += exposed

@@ -36,6 +36,13 @@ def of_placement(sight: Sight, settings: Sequence[Mapping[str, str]]) -> tuple[l
     return findings + more, recommendations
 
 
+def for_one_machine(adviser: Adviser) -> Iterator[str]:
+    """No placement can do better there, so this is no finding."""
+    if (machine := adviser.only_machine()) and adviser.has_several_copies():
+        yield (f"all nodes are on one machine ({machine}), so its loss takes every copy. Move them apart; if "
+               "they are apart already, restart each with its own node-server")
+
+
 def for_partitions(sight: Sight) -> Iterator[str]:
     """Recommend more partitions if they are too few to divide a spread database evenly. Data centres with
     their own copies each divide all of it."""

@@ -215,11 +215,13 @@ def _left(shown):
 def _say_copies(shown):
     factor, copies = Copies().show(shown["replication"]), shown.get("copies")
     shortage = shown.get("shortage")
-    if Adviser(topology=shown).is_one_server():
+    adviser = Adviser(topology=shown)
+    if adviser.is_one_server():
         say(f"copies of each key: {copies}, because these nodes are the processes of one server")
         shortage = ""
     elif copies is None or copies == shown["copies-wanted"]:
-        say(f"copies of each key: {factor}")
+        is_on_one = adviser.only_machine() and adviser.has_several_copies()
+        say(f"copies of each key: {factor}{', all on one machine' if is_on_one else ''}")
     else:
         say(f"copies of each key: {copies} (the replication factor is {factor})")
     if shown.get("copies-available", copies) != copies:

@@ -84,6 +84,7 @@ class ClusterShell(Events):
         self.peers = Peers(self, self.driver, self.loop, self.config.get("cluster-secret"),
                            server.tls if self.config.get("tls-cluster") else None,
                            self.config.get("cluster-old-secret"))
+        self.peers.shared_port = self.config.get("shared-port")
         self.environment.peers = self.driver.peers = self.peers
         self.driver.environment = self.environment
         self.directory = server.directory
@@ -118,6 +119,7 @@ class ClusterShell(Events):
         self.driver.timekeeper = self.cluster_node.timekeeper
         self.driver.after_jump = self.cluster_node.clock_jumps.note_jump
         self.membership, self.coordinator = self.cluster_node.membership, self.cluster_node.coordinator
+        self.membership.shared_port_of = self.peers.shared_port_of
         self.rollback = RollbackGuard(self, recovered_sequence)
         self.server.background.on_synced = self.rollback.advance
         self.disk_judge = self.cluster_node.standings.disk_judge
@@ -353,7 +355,7 @@ class ClusterShell(Events):
             log.info("epoch %d: %s%s", document.epoch, sentence, at)
         if before is None or (before.members, before.target, before.replication) != (
                 document.members, document.target, document.replication):
-            machines = {document.members[number].holder.server for number in document.present}
+            machines = {document.counted_members[number].holder.server for number in document.present}
             is_one_server = self.config.get("shared-port") and len(machines) == 1
             if not is_one_server and (shortage := redundancy_of(document).shortage):
                 log.warning("epoch %d: %s", document.epoch, shortage)

@@ -12,7 +12,7 @@
     who    := {"cluster", "node", "generation", "clock_ms", "expects", "oldest", "newest", "system_ms",
               "clock_flags"} as JSON, without the last two if they are 0. A node whose folder is not raised
               yet adds "waiting_epoch" (roll_call.py). From 0.7.0 on there are also "run", "heard" and
-              "only_asks" (shell/rollback/guard.py)
+              "only_asks" (shell/rollback/guard.py), and "shared_port" (cluster/placement/machines.py)
 
 So nobody who does not know the secret learns more than a random number and the version of the protocol, and
 of what he says nothing but that version is read. A proof is good for one connection (both nonces are in it),
@@ -59,7 +59,7 @@ PROOF_BYTES = 64
 OPENER, ACCEPTOR = b"opener", b"acceptor"
 CHANNEL_KEY_BYTES = 16
 # Of an Identity; they are left out if empty.
-OPTIONAL_FIELDS = ("system_ms", "clock_flags", "waiting_epoch", "run", "heard", "only_asks")
+OPTIONAL_FIELDS = ("system_ms", "clock_flags", "waiting_epoch", "run", "heard", "only_asks", "shared_port")
 TWO_WAYS = ("Either run `resp-kv cluster upgrade` on release 0.6.0 and then upgrade node by node, or stop "
             "all nodes and start them with the new release (docs/upgrading.md)")
 
@@ -122,6 +122,7 @@ class Identity(NamedTuple):
     run: int = 0           # the id of its process
     heard: Position | None = None      # the latest that it has heard of the other side, or of whom it expects
     only_asks: bool = False            # it makes no link yet, so the connection ends with the handshake
+    shared_port: int = 0               # if it is one of the `processes` of a server
 
     @property
     def clock_report(self):
@@ -281,7 +282,7 @@ def identity_of(text, me):
             and 0 <= other.generation < 1 << 32 and 0 <= other.clock_ms < 1 << 47
             and is_number(other.system_ms, 0, 1 << 47) and is_number(other.clock_flags, 0, 1 << 32)
             and is_number(other.waiting_epoch, 0, 1 << 32) and is_number(other.run, 0, RUN_ID_MAX)
-            and (other.heard is None or is_possible(other.heard))
+            and is_number(other.shared_port, 0, 65535) and (other.heard is None or is_possible(other.heard))
             and all(name == "" or is_id(name) for name in (other.cluster, other.expects))):
         raise BadGreeting("a greeting of nobody")
     if me.cluster and other.cluster and me.cluster != other.cluster:

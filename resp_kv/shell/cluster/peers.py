@@ -77,6 +77,7 @@ class Peers:
     def __init__(self, shell, driver, loop, secret, tls=None, old_secret=""):
         self.shell, self.driver, self.loop, self.tls = shell, driver, loop, tls
         self.secret, self.old_secret = secret.encode(), old_secret.encode()
+        self.shared_port = 0         # of this node, if it is one of the `processes` of a server
         self.outgoing = {}           # (host, bus port) -> Link
         self.retries = {}            # (host, bus port) -> [next try ms, wait ms]
         self.incoming = {}           # Link -> when it came, ms
@@ -401,7 +402,15 @@ class Peers:
         return Identity(shell.cluster_id, shell.node_id, shell.generation, clocks.time_ms,
                         shell.member_id_at(link.address) if link.outgoing else "", shell.oldest_version,
                         system_ms=clocks.system_ms, clock_flags=clocks.flags, run=shell.rollback.runs.run,
-                        only_asks=shell.rollback.inquiry.is_open)
+                        only_asks=shell.rollback.inquiry.is_open, shared_port=self.shared_port)
+
+    def shared_port_of(self, node_id):
+        """Return the shared port of this node, or the one that a connected node has named last; else 0."""
+        if node_id == self.shell.node_id:
+            return self.shared_port
+        greetings = [link.state for link in [*self.outgoing.values(), *self.incoming]
+                     if link.ready and link.node_id == node_id]
+        return max(greetings, key=lambda each: each.ready_ms).other.shared_port if greetings else 0
 
     def greeted(self, link, kind, body):
         """A frame of the handshake. Raises BadFrame."""

@@ -7,6 +7,7 @@ import pytest
 
 from cluster.commits.seen_window import SeenWindow
 from cluster.placement.assignment import at_rest
+from cluster.placement.cluster_version import OLDEST
 from cluster.placement.document import found
 from cluster.placement.member import GONE, Standing
 from cluster.settling.settled import EXTRA_MS
@@ -18,9 +19,9 @@ from tests.cluster.topology.test_changes import following, settled
 from tests.cluster.topology.voting import Voting
 
 
-def founded(servers, replication=3):
+def founded(servers, replication=3, **options):
     members = [member_of(number, server=server) for number, server in enumerate(servers)]
-    return found(members, 16, replication)
+    return found(members, 16, replication, **options)
 
 
 def moved(document, number, **fields):
@@ -28,11 +29,11 @@ def moved(document, number, **fields):
 
 
 @pytest.mark.parametrize(("servers", "replication", "copies", "shared"), [
-    ("abc", 3, 3, ()), ("aaa", 3, 1, ("a",)), ("aab", 3, 2, ("a",)), ("ab", 3, 2, ()), ("aabc", 3, 3, ()),
+    ("abc", 3, 3, ()), ("aaa", 3, 3, ()), ("aab", 3, 2, ("a",)), ("ab", 3, 2, ()), ("aabc", 3, 3, ()),
     ("aaa", 1, 1, ())])
-def test_nodes_of_one_machine_hold_one_copy(servers, replication, copies, shared):
+def test_nodes_of_one_machine_hold_one_copy_unless_it_is_the_only_one(servers, replication, copies, shared):
     redundancy = redundancy_of(founded(servers, replication))
-    assert redundancy == (copies, copies, replication, shared)
+    assert redundancy[:4] == (copies, copies, replication, shared)
     assert bool(redundancy.shortage) == (copies < replication)
 
 
@@ -41,7 +42,7 @@ def test_the_copies_of_a_removed_member_do_not_count():
 
 
 def test_nodes_that_get_machines_of_their_own_make_the_missing_copies():
-    document = moved(moved(founded("aaa"), 1, server="b"), 2, server="c")
+    document = moved(moved(founded("aaa", cluster_version=OLDEST), 1, server="b"), 2, server="c")
     assert redundancy_of(document)[:2] == (1, 3) and redundancy_of(settled(document)).copies == 3
 
 
@@ -53,7 +54,7 @@ def test_copies_are_separated_again_after_a_move_to_a_shared_machine():
 def test_no_replica_is_dropped_for_nothing_where_machines_are_missing():
     before = founded("abc")
     document = moved(before, 2, server="a")
-    assert document.target == before.target and redundancy_of(document) == (2, 2, 3, ("a",))
+    assert document.target == before.target and redundancy_of(document)[:4] == (2, 2, 3, ("a",))
     assert redundancy_of(moved(moved(founded("abcd"), 1, server="a"), 2, server="a")).planned == 2
 
 

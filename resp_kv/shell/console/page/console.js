@@ -76,7 +76,7 @@ function missingCopies({ copies, "copies-wanted": wanted, shortage }) {
 
 function showCopies({ copies, "copies-wanted": wanted, "copies-available": available }) {
   const away = copies - available, why = away > 0 ? ` (${away} ${away === 1 ? "is" : "are"} down or behind)` : "";
-  write(at("copies"), `Copies of each key, on different machines: ${available}${available < wanted ? ` of ${wanted}` : ""}${why}`);
+  write(at("copies"), `Copies of each key: ${available}${available < wanted ? ` of ${wanted}` : ""}${why}`);
   at("copies").className = available < wanted ? "bad" : "";
 }
 

@@ -74,9 +74,14 @@ local function without_anchor(pattern)
   return pattern, false
 end
 
+-- Lua's own functions refuse such a position or count before they search.
+local function is_refused(number)
+  return number ~= nil and not tonumber(number)
+end
+
 local function first(text, pattern, from)
-  from = floor(tonumber(from) or 1)
-  if from < 0 then from = #text + from + 1 end
+  from = tonumber(from) or 1
+  from = from <= -1 and #text - floor(-from) + 1 or floor(from)
   from = min(from < 1 and 1 or from, #text + 1)
   local items, anchored = without_anchor(pattern)
   local found = matches(text, items, from - 1, anchored, 1)
@@ -86,7 +91,9 @@ end
 function strings.find(...)
   local text, pattern, from, plain = ...
   if type(text) == "number" then text = tostring(text) end
-  if plain or not may_take_long(text, pattern) then return passed("find", pcall(find, ...)) end
+  if plain or not may_take_long(text, pattern) or is_refused(from) then
+    return passed("find", pcall(find, ...))
+  end
   local found = first(text, pattern, from)
   if not found then return nil end
   return found[3] + 1, found[4], captures(text, found, 3, false)
@@ -95,7 +102,7 @@ end
 function strings.match(...)
   local text, pattern, from = ...
   if type(text) == "number" then text = tostring(text) end
-  if not may_take_long(text, pattern) then return passed("match", pcall(match, ...)) end
+  if not may_take_long(text, pattern) or is_refused(from) then return passed("match", pcall(match, ...)) end
   local found = first(text, pattern, from)
   if not found then return nil end
   return captures(text, found, 3, true)
@@ -139,7 +146,7 @@ function strings.gsub(...)
   if type(text) == "number" then text = tostring(text) end
   -- Where the text is one of many similar ones, so is the result: `concat` does not search them (interning.pyx).
   local stepwise = may_take_long(text, pattern) or is_crowded(text) and type(pattern) == "string"
-  if not stepwise or not REPLACING[type(new)] then return gsub(...) end
+  if not stepwise or not REPLACING[type(new)] or is_refused(left) then return gsub(...) end
   if type(new) == "number" then new = tostring(new) end
   left = tonumber(left) or huge
   local items, anchored = without_anchor(pattern)

@@ -84,6 +84,14 @@ def test_the_answers_are_those_of_lua(twins):
         assert mine == lua_says, ("gmatch", text, pattern)
 
 
+@pytest.mark.parametrize("number", [b"many", b"", b"2", b"0.5", b"1.5", b"-1.5"])
+def test_a_count_or_a_position_is_read_as_lua_reads_it(twins, number):
+    ask = twins(TWIN)
+    for call in (b"gsub", b"abab", b"a.", b"x"), (b"find", b"abab", b".+"), (b"match", b"abab", b".+"):
+        mine, lua_says = ask(*call, number)
+        assert mine.replace(b"'%b'" % call[0], b"'?'") == lua_says, call
+
+
 @pytest.mark.parametrize("pattern", [
     b"%", b"[a", b"[^", b"[%", b"a)", b"%1", b"(a%1)", b"%b", b"%ba", b"%f", b"()" * 33])
 def test_bad_patterns_are_refused_in_the_words_of_lua(twins, pattern):

@@ -76,7 +76,7 @@ class Cluster(Store):
         table = bytearray(SLOTS)
         for line in self.servers[0].ask("CLUSTER NODES").decode().splitlines():
             words = line.split()
-            place = self.ports.index(int(re.search(r":(\d+)", words[1])[1]))
+            place = self.ports.index(int(re.search(r"@(\d+)", words[1])[1]) - BUS_OFFSET)
             for part in words[8:]:
                 first, _, last = part.partition("-")
                 for slot in range(int(first), int(last or first) + 1):

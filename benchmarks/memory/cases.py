@@ -42,12 +42,13 @@ from benchmarks.server.servers import Server, free_port, redis, resp_kv
 from cluster.placement.keys import stored_key
 from engine import Options
 from resp_kv.cli.local.node import why_unavailable
+from resp_kv.config.addresses import CLUSTER_CLIENT_OFFSET
 from resp_kv.config.budgets import MARGIN
 from resp_kv.shell.identity import Identity
 
 MIB = 1 << 20
 PAIRS_PER_TABLE = 22_000       # about table-bytes-max
-PORTS = range(9100, 9900, 3)
+PORTS = range(9100, 9490, 3)
 PATIENT = ("--read-request-timeout", "60000", "--write-request-timeout", "60000")
 REDIS = Path(__file__).parents[2] / "build/servers/redis-8.8/bin/redis-server"
 AT_START, ULIMIT, CONFIG_SET = "`maxmemory`", "`ulimit -v`", "`CONFIG SET maxmemory`"
@@ -158,7 +159,8 @@ def passes_drawn(case: Case, options: argparse.Namespace) -> bool:
 
 def first_port_for(case: Case) -> int:
     return next(first for first in random.sample(PORTS, len(PORTS)) if not any(
-        why_unavailable(first + offset + node) for offset in (0, BUS_OFFSET) for node in range(case.nodes)))
+        why_unavailable(first + offset + node) for offset in (0, CLUSTER_CLIENT_OFFSET, BUS_OFFSET)
+        for node in range(case.nodes)))
 
 
 @contextlib.contextmanager

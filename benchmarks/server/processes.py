@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 
 from benchmarks.server.revisions import REPOSITORY, served_from
 from benchmarks.server.servers import Server
+from resp_kv.config.addresses import CLUSTER_CLIENT_OFFSET
 
 COMMANDS, PIPELINES = ("SET", "GET", "INCR"), (1, 16)
 KEYS, VALUE_BYTES = 10_000, 100
@@ -86,7 +87,8 @@ def start_servers(stack: contextlib.ExitStack, baseline: Path | None) -> Iterato
 
 def are_free(first_port: int) -> bool:
     try:
-        for port, offset in product(range(first_port, first_port + PORTS.step), (0, BUS_OFFSET)):
+        for port, offset in product(range(first_port, first_port + PORTS.step),
+                                    (0, CLUSTER_CLIENT_OFFSET, BUS_OFFSET)):
             with socket.socket() as probe:
                 probe.bind(("127.0.0.1", port + offset))
     except OSError:

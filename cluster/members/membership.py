@@ -244,6 +244,11 @@ class Membership:
         """This node's address, or what it tells of itself, is another one."""
         self.me = check_member(place._replace(weight=float(place.weight)))
 
+    def spread_place(self):
+        """Tell all members now what was announced, instead of a few at the next tick."""
+        if self.document is not None and self.table.publish(self.me, self.detector.suspects()):
+            self.meet_all()
+
     def place_of(self, member):
         """The newest address of a member, with all that it says of itself."""
         return self.table.rows[member].place

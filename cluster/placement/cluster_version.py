@@ -20,3 +20,4 @@ NEWEST = 6                     # with which new clusters begin
 # What waits for version 6 (release 0.7.0).
 OVERLAPPED_SYNCS = 6           # entries and paired writes that are answered before a sync
 COPIES_ON_ONE_MACHINE = 6      # every copy on a sole machine, and `shared_ports` in documents
+CLIENT_PORT_BY_DEFAULT = 6     # members announce a cluster-client-port that no directive names

@@ -9,8 +9,8 @@
 # the master name mymaster. They name the containers' addresses, so their port is not published.
 #
 # The nodes act as one Redis (cluster-standalone yes), which is what Sentinel clients expect. Write "no" before the
-# first start to spread database 0 over the nodes, and to let cluster clients in this network connect; then add
-# --cluster-client-port, "7379" for them. Volumes that were made with "no" keep that value.
+# first start to spread database 0 over the nodes, and to let cluster clients in this network connect; they are
+# sent to port 7379 of each container. Volumes that were made with "no" keep that value.
 
 name: resp-kv
 

@@ -10,6 +10,7 @@ from resp_kv.config.addresses import (
     ANY_IPV4,
     ANY_IPV6,
     BUS_PORT_OFFSET,
+    PORT_MAX,
     bus_port,
     client_port,
     cluster_client_port,
@@ -20,7 +21,6 @@ from resp_kv.config.choices import Choices
 from resp_kv.config.kinds import Copies, Level, Password
 from resp_kv.config.secrets import NO_SECRET
 
-PORT_MAX = 65_535
 SECRET_CHARACTERS_MIN = 32       # whoever answers at a member's address may try secrets at home
 PLACEHOLDER = "change-me"        # in the sample files
 MAKE_A_SECRET = "make one with `openssl rand -hex 32`, the same for every node"

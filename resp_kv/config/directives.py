@@ -46,6 +46,7 @@ from resp_kv.config.kinds import (
 )
 from resp_kv.config.needs import (
     ALWAYS,
+    BOTH_PROTOCOLS,
     CLUSTER,
     CLUSTER_CLIENTS,
     COMPRESSION,
@@ -391,8 +392,13 @@ cluster("cluster-port", Integer(0, 65535), "0", "Bus port; 0 is the client port 
 cluster("cluster-client-port", Integer(0, 65535), "0",
         "Port for cluster clients, on the addresses of `bind`. The map of slots and MOVED name it, and the "
         "node answers there as a master of Redis Cluster does; on its other ports the cluster is one server. "
-        "It speaks TLS if the node has a tls-port. 0: none, and the node guesses who is a cluster client.",
-        ours=True, needs=CLUSTER_CLIENTS)
+        "0: the client port plus 1000, which the map names from cluster version 6. With both port and "
+        "tls-port, with cluster-announce-port, or if that sum is no free port of this node, the map is "
+        "refused until a port is named.", ours=True, needs=CLUSTER_CLIENTS)
+cluster("cluster-client-tls", YesNo(), "yes",
+        "Whether cluster-client-port speaks TLS on a node with both port and tls-port. Clients of the other "
+        "kind are refused the map of slots. Give all nodes the same value.", ours=True,
+        needs=CLUSTER_CLIENTS + BOTH_PROTOCOLS)
 cluster("cluster-node-timeout", Integer(0, LONG_MAX), "4000",
         "Milliseconds of silence after which a node is suspected. It counts as down when a second node "
         "agrees. Give all nodes the same value, from 400 to 600000; 0 stands for the default. A node sends "
@@ -436,17 +442,14 @@ cluster("node-server", Label(), "",
         "it. Empty: its address.", ours=True, needs=CLUSTER)
 cluster("cluster-redirect", Enum("auto", "yes", "no"), "auto",
         "Whether to answer MOVED for a key of which CLUSTER SLOTS names another node, instead of serving it "
-        "here with one hop more. auto: on cluster-client-port; without that port, only where a client seems "
-        "to go by an outdated map. yes: on all ports, except for reads after READONLY on an ordinary one. A "
-        "node serves the key itself while its master is down or disagrees.", mutable=True, ours=True,
-        needs=CLUSTER)
+        "here with one hop more. auto: on cluster-client-port. yes: on all ports, except for reads after "
+        "READONLY on an ordinary one. A node serves the key itself while its master is down or disagrees.",
+        mutable=True, ours=True, needs=CLUSTER)
 cluster("cluster-scan", Enum("auto", "all", "share"), "auto",
         "What SCAN, KEYS, DBSIZE and RANDOMKEY cover in a database that is spread over the nodes. all: the "
         "entire cluster, as plain clients expect. share: this node's slots, as cluster clients expect. auto: "
-        "share on cluster-client-port, otherwise all; without that port, share if a program on the client's "
-        "host has read the map of slots with the same library. A connection that has read the map itself "
-        "always gets the share. PUBSUB counts subscribers by the same rule.", mutable=True, ours=True,
-        needs=CLUSTER)
+        "share on cluster-client-port and with cluster-redirect yes, otherwise all. PUBSUB counts "
+        "subscribers by the same rule.", mutable=True, ours=True, needs=CLUSTER)
 cluster("cluster-unknown-outcome", Enum("disconnect", "error"), "disconnect",
         "What a client gets if nobody knows whether its command was done, for example because no majority of "
         "the replicas answers any more. disconnect: as if its Redis had died, which every client and "
@@ -464,7 +467,7 @@ cluster("cluster-announce-port", Integer(0, 65535), "0",
         needs=either(CLUSTER, SENTINEL))
 cluster("cluster-announce-client-port", Integer(0, 65535), "0",
         "Port that is told in place of cluster-client-port; 0: the real one.", mutable=True, ours=True,
-        per_process=True, needs=CLUSTER_CLIENTS + given("cluster-client-port"))
+        per_process=True, needs=CLUSTER_CLIENTS)
 cluster("cluster-announce-bus-port", Integer(0, 65535), "0",
         "Bus port that is told; 0: the real one.", mutable=True, per_process=True, needs=CLUSTER)
 cluster("cluster-preferred-endpoint-type",

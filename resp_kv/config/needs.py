@@ -78,6 +78,8 @@ HOST_NAMES = need(lambda values: values["cluster-preferred-endpoint-type"] == "h
 
 NO_TLS = "tls-port is not set: clients connect without TLS"
 TLS = either(need(lambda values: values["tls-port"], NO_TLS), given("tls-cluster"))
+BOTH_PROTOCOLS = need(lambda values: values["tls-port"], NO_TLS) + need(
+    lambda values: values["port"], "port is 0: all clients connect with TLS")
 TLS_SERVER = either(need(lambda values: values["tls-port"], NO_TLS), CLUSTER + given("tls-cluster"))
 # The console asks the other nodes over TLS if they have no plain port.
 TLS_CLIENT = TLS + either(need(lambda values: values["tls-cluster"], "tls-cluster is no"),

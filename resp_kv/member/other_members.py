@@ -136,11 +136,7 @@ class OtherMembers(OtherNodes):
     def sees_only_this_node(self, client: Any) -> bool:
         return self.local_member.node.cluster is None or bool(self.router.scans.gets_share(client))
 
-    def note_slots_read(self, client: Any) -> None:
-        if client.pipeline is not None:
-            self.router.redirects.map_is_told(client)
-
-    def note_nodes_read(self, client: Any, *, is_program: bool) -> None:
+    def note_map_read(self, client: Any, *, is_program: bool) -> None:
         if client.pipeline is not None:
             self.router.redirects.note_reader(client, is_program=is_program)
 

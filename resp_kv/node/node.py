@@ -10,7 +10,7 @@ import time
 
 import resp_kv
 from cluster.placement.cluster_version import NEWEST, OLDEST
-from resp_kv.config.addresses import bus_port, client_port, cluster_client_port
+from resp_kv.config.addresses import bus_port, client_port
 from resp_kv.config.budgets import CAPS
 from resp_kv.messages.observers import Observers
 from resp_kv.node.absent_keys import AbsentKeys
@@ -166,22 +166,6 @@ class Node(Running):
         get = self.config.get
         return (get("cluster-announce-ip"), get("cluster-announce-port") or client_port(get),
                 get("cluster-announce-bus-port") or bus_port(get))
-
-    @property
-    def announced_cluster_port(self):
-        """The port that cluster clients are told in place of the ordinary one, or 0."""
-        port = cluster_client_port(self.config.get)
-        return port and (self.config.get("cluster-announce-client-port") or port)
-
-    def may_use_cluster_ports(self, client):
-        """Whether a client is told the members' cluster-client-port. That speaks TLS on a node with a
-        tls-port, and the others are taken to be set up as this one is."""
-        return getattr(client, "has_tls", False) or not self.config.get("tls-port")
-
-    def must_guess(self, client):
-        """Whether the port of a connection does not tell if it is that of a cluster client."""
-        return not client.on_cluster_port and not (
-            cluster_client_port(self.config.get) and self.may_use_cluster_ports(client))
 
     def swap_databases(self, a, b):
         """Exchange the contents of two logical databases."""

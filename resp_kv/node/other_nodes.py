@@ -138,10 +138,7 @@ class OtherNodes:
         """Return whether its commands about keys and clients in general leave the other nodes out."""
         return True
 
-    def note_slots_read(self, client: Any) -> None:
-        """It has read the map of slots, and wants to hear when they have moved."""
-
-    def note_nodes_read(self, client: Any, *, is_program: bool) -> None:
+    def note_map_read(self, client: Any, *, is_program: bool) -> None:
         """It has read the list of masters; `is_program` if it may do so for other connections."""
 
     # -- the operator's files of users, which a member follows before it shares them ---------

@@ -5,9 +5,7 @@ until something goes wrong: without MOVED it would never hear of a node that has
 MOVED for an error. With `cluster-redirect auto` the port of a connection tells which of them it is:
 
     cluster-client-port     is redirected, as by a master of Redis Cluster
-    an ordinary port        is served. But where cluster clients are told no other port, or the connection
-                            has read the map itself, the node guesses (MapDetector). If the connection goes
-                            by a map that is outdated, it is redirected for up to MOVED_SLOTS_MAX slots
+    an ordinary port        is served
 
 `yes` redirects all connections, and `no` none. Nobody is sent to a master that is down or does not agree
 (masters.py), and no command overtakes one that was redirected (redirect_order.py).
@@ -18,17 +16,13 @@ from typing import Any
 
 from cluster.placement.keys import slot_of
 from resp_kv.commands.cluster.cluster import endpoint_of
+from resp_kv.config.addresses import cluster_client_port
 from resp_kv.errors import CommandError
 from resp_kv.messages.channels import SHARD
 from resp_kv.routing.masters import Masters
 from resp_kv.routing.pipeline.pipeline import CheckedSlots
 from resp_kv.routing.redirect_order import RedirectOrder
 from resp_kv.routing.scan.shares import Awareness, Shares
-
-MOVED_SLOTS_MAX = 8
-IGNORED_MS = 30_000            # a client that still comes with a slot so long after MOVED does not follow it
-CHANCE = 1e-9                  # that a plain client is taken for one that goes by the map
-COMMANDS_MAX = 1000            # that a MapDetector looks at
 
 
 class Redirects:
@@ -38,7 +32,6 @@ class Redirects:
         self.node, self.coordinator, self.shares, self.mode = node, coordinator, shares, "no"
         self.masters = Masters(node, coordinator, self.end_moved_subscriptions)
         self.map: list[int | None] = []          # the master of each partition
-        self.share = 1.0                         # this node's, of the partitions that have a master
         node.channels.shard_is_shared = self.end_if_moved
 
     def use_mode(self, mode: str) -> None:
@@ -56,9 +49,6 @@ class Redirects:
             pipeline.redirection, pipeline.own_slots = Redirection(self), self.masters.own_slots
         redirection = pipeline.redirection
         redirection.is_always = self.mode == "yes" or (self.mode == "auto" and client.on_cluster_port)
-        redirection.stop_guessing()
-        if self.mode == "auto" and self.node.must_guess(client):
-            redirection.detect()
         redirection.choose_checks(pipeline)
 
     def note_reader(self, client: Any, *, is_program: bool) -> None:
@@ -70,23 +60,8 @@ class Redirects:
             readers.note_origin(client, self.shares.masters, is_refresh=is_refresh)
         redirection.awareness = Awareness.INFORMED
 
-    def map_is_told(self, client: Any) -> None:
-        """Note that a connection has read the map of slots. It may never use that, so this is no reason to
-        redirect it. But where one node is the master of all there is nothing else to go by."""
-        self.note_reader(client, is_program=True)
-        redirection = client.pipeline.redirection
-        if self.mode != "auto" or redirection.is_always:
-            return
-        redirection.knows_map |= self.share == 1 and self.node.must_guess(client)
-        if redirection.knows_map:
-            redirection.slots_left = 0
-        else:
-            redirection.detect()
-        redirection.choose_checks(client.pipeline)
-
     def masters_changed(self) -> None:
         self.map = self.node.cluster.masters
-        self.share = self.map.count(self.coordinator.roster.me) / max(1, len(self.map) - self.map.count(None))
         self.masters.refresh()
         self.node.channels.note_absent(self.node.cluster.down | self.node.cluster.waiting)
         has_newcomers = self.shares.masters_changed()
@@ -94,12 +69,10 @@ class Redirects:
             redirection = client.pipeline.redirection
             if has_newcomers:
                 redirection.awareness = Awareness.IDLE
-            if self.mode == "auto" and redirection.knows_map:
-                redirection.slots_left = MOVED_SLOTS_MAX
             redirection.choose_checks(client.pipeline)
 
     def end_moved_subscriptions(self) -> None:
-        if self.node.announced_cluster_port:
+        if cluster_client_port(self.node.config.get):
             for name in list(self.node.channels.listeners[SHARD]):
                 self.end_if_moved(name)
 
@@ -121,18 +94,12 @@ class Redirects:
 class Redirection:
     """The redirects of one connection. It keeps no reference to that, which is freed as soon as it closes."""
 
-    __slots__ = ("redirects", "is_always", "awareness", "detector", "knows_map", "slots_left", "moved_slots",
-                 "moved_until_ms", "order")
+    __slots__ = ("redirects", "is_always", "awareness", "order")
 
     def __init__(self, redirects: Redirects) -> None:
         self.redirects = redirects
         self.is_always = False                   # it is redirected for every slot of another master
         self.awareness = Awareness.OPENED
-        self.detector: MapDetector | None = None
-        self.knows_map = False                   # it was guessed to go by the map
-        self.slots_left = 0                      # for which that guess may still redirect it
-        self.moved_slots: frozenset[int] = frozenset()         # for which it has, and therefore goes on
-        self.moved_until_ms = 0
         self.order: RedirectOrder | None = None  # while redirected commands may be on their way
 
     def check(self, client: Any, slot: int, is_write: bool) -> None:
@@ -140,14 +107,9 @@ class Redirection:
         redirects = self.redirects
         if not redirects.node.cluster.unannounced:         # or no MOVED would tell it of that node
             self.awareness = max(self.awareness, Awareness.USED_KEYS)
-        if self.detector is not None:
-            self.observe(self.detector, slot)
-        member = redirects.masters.redirect_target(slot) if self.may_move(client, slot, is_write) else None
+        member = redirects.masters.redirect_target(slot) if self.may_move(client, is_write) else None
         if member is not None:
             redirects.masters.probe(member)
-            if not self.is_always and slot not in self.moved_slots:
-                self.moved_slots, self.slots_left = self.moved_slots | {slot}, self.slots_left - 1
-                self.moved_until_ms = redirects.coordinator.env.monotonic_ms + IGNORED_MS
         else:
             member = self.keep_order(client, slot)
         if member is not None:
@@ -160,12 +122,8 @@ class Redirection:
             if (member := self.keep_order(client, slot)) is not None:
                 self.refuse(client, slot, member)
 
-    def may_move(self, client: Any, slot: int, is_write: bool) -> bool:
-        if self.is_always:
-            return is_write or client.on_cluster_port or not client.readonly
-        if self.moved_slots and self.redirects.coordinator.env.monotonic_ms >= self.moved_until_ms:
-            self.moved_slots = frozenset()
-        return self.slots_left > 0 or slot in self.moved_slots
+    def may_move(self, client: Any, is_write: bool) -> bool:
+        return self.is_always and (is_write or client.on_cluster_port or not client.readonly)
 
     def keep_order(self, client: Any, slot: int) -> int | None:
         """Return where to send a command that would overtake a redirected one if it were served."""
@@ -178,7 +136,7 @@ class Redirection:
         shares = self.redirects.shares
         if member in shares.newcomers and self.awareness != Awareness.INFORMED:
             self.awareness = Awareness.INFORMED
-            if client.on_cluster_port or self.knows_map:
+            if client.on_cluster_port:
                 shares.readers.note_origin(client, shares.masters, is_refresh=True)
         if self.order is None:
             self.order = RedirectOrder(self.redirects.coordinator.env, client, self.end_order)
@@ -192,47 +150,11 @@ class Redirection:
 
     def choose_checks(self, pipeline: Any) -> None:
         """Tell the compiled path for which slots it has to call `check`."""
-        if self.detector is not None or self.order is not None or (
+        if self.order is not None or (
                 self.is_always and self.awareness < Awareness.USED_KEYS and self.redirects.shares.newcomers
                 and not self.redirects.node.cluster.unannounced):
             pipeline.checked_slots = CheckedSlots.ALL_SLOTS
-        elif self.is_always or self.slots_left or self.moved_slots:
+        elif self.is_always:
             pipeline.checked_slots = CheckedSlots.OTHER_SLOTS
         else:
             pipeline.checked_slots = CheckedSlots.NO_SLOTS
-
-    # -- the guess ----------------------------------------------------------------------------
-
-    def detect(self) -> None:
-        redirects = self.redirects
-        self.detector = MapDetector(redirects.map, redirects.share) if redirects.share < 1 else None
-
-    def stop_guessing(self) -> None:
-        self.detector, self.slots_left, self.moved_slots = None, 0, frozenset()
-
-    def observe(self, detector: "MapDetector", slot: int) -> None:
-        redirects = self.redirects
-        if detector.map[redirects.node.cluster.partition_of(slot)] != redirects.coordinator.roster.me:
-            self.detector = None
-            if detector.map is not redirects.map:
-                self.detect()                    # perhaps it goes by the new one
-        elif detector.is_convinced_by(slot):
-            self.detector, self.knows_map = None, True
-            self.slots_left = MOVED_SLOTS_MAX if detector.map != redirects.map else 0
-        elif not detector.commands_left:
-            self.detector = None
-
-
-class MapDetector:
-    """Finds out whether a connection goes by the map that there was when it began. Such a one sends keys of
-    many slots, each to its master, which a plain client does not by chance."""
-
-    def __init__(self, masters: list[int | None], share: float) -> None:
-        self.map, self.share, self.commands_left = masters, share, COMMANDS_MAX
-        self.slots: set[int] = set()
-
-    def is_convinced_by(self, slot: int) -> bool:
-        """Count a command for one of this node's slots."""
-        self.commands_left -= 1
-        self.slots.add(slot)
-        return self.share ** len(self.slots) < CHANCE

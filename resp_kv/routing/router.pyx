@@ -71,7 +71,7 @@ class Router:
         self.durability = Durability(node, coordinator)
         self.blocked = None              # the BlockedClients
         self.migration_turns = None      # the MigrationTurns
-        self.advised, self.scans = set(), ClusterScans(node, coordinator, self.advise, self.job_of)
+        self.advised, self.scans = set(), ClusterScans(node, coordinator, self.job_of)
         self.siblings_max, self.redirects = siblings_max, Redirects(node, coordinator, self.scans.shares)
         self.batches = Batches(self, node.traffic)
         self.large_values = {}           # that the reads of all connections keep open: atomic/leased.pyx

@@ -13,6 +13,7 @@ import tempfile
 
 from resp_kv.config.addresses import (
     BUS_PORT_OFFSET,
+    CLUSTER_CLIENT_OFFSET,
     bus_port,
     cluster_client_port,
     is_optional,
@@ -84,7 +85,7 @@ def ports(config):
     if config.get("tls-port"):
         yield "tls-port", config.get("tls-port"), addresses
     if cluster_client_port(config.get):
-        yield "cluster-client-port", config.get("cluster-client-port"), addresses
+        yield "cluster-client-port", cluster_client_port(config.get), addresses
     for name in ("shared-port", "sentinel-port", "sentinel-read-port"):
         if config.get(name):
             yield name, config.get(name), addresses
@@ -134,6 +135,9 @@ def cannot_listen(error, host, port, directive):
         other = 6380 if port != 6380 else 6381
         return PortInUse(f"port {port} is already in use; take another one: --port {other}, or make "
                          f"serve PORT={other}")
+    if directive == "cluster-client-port":
+        return PortInUse(f"port {port} is already in use; take another one with --{directive} (it is the "
+                         f"client port plus {CLUSTER_CLIENT_OFFSET} where none is given)")
     if directive != "cluster-port":
         return PortInUse(f"port {port} is already in use; take another one with --{directive}")
     return PortInUse(f"bus port {port} is already in use; take another one with --cluster-port (it is "

@@ -383,7 +383,8 @@ class Server:
             log.error("certificates stay as they are: %s", error)
 
     def listen_on_port(self, directive):
-        port = self.config.get(directive)
+        is_derived = directive == "cluster-client-port"
+        port = cluster_client_port(self.config.get) if is_derived else self.config.get(directive)
         backlog = self.config.get("tcp-backlog")
         has_tls = speaks_tls(self.config.get, directive)
         for address in self.config.get("bind") if port else ():
@@ -401,8 +402,7 @@ class Server:
     def listen(self):
         self.listen_on_port("port")
         self.listen_on_port("tls-port")
-        if cluster_client_port(self.config.get):
-            self.listen_on_port("cluster-client-port")
+        self.listen_on_port("cluster-client-port")
         path, backlog = self.config.path_of("unixsocket"), self.config.get("tcp-backlog")
         try:
             self.listen_on_path(path, backlog)

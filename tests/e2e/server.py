@@ -18,6 +18,7 @@ from pathlib import Path
 
 import redis
 
+from resp_kv.config.addresses import CLUSTER_CLIENT_OFFSET
 from tests.e2e.forking import PROGRAM, ForkedProcess
 from tests.e2e.network import split_namespace
 from tests.e2e.two_servers import TIMEOUT_S, Link, free_port
@@ -55,6 +56,11 @@ class Node:
             self.kill()
         if self.log_file.is_file() and not self.may_halt:
             check_log(self.log)
+
+    @property
+    def cluster_client_port(self):
+        """The one that it has by default."""
+        return self.port + CLUSTER_CLIENT_OFFSET
 
     # -- the process --------------------------------------------------------------------------
 
@@ -122,9 +128,9 @@ class Node:
         self.opened.append(client)
         return client
 
-    def link(self):
+    def link(self, port=None):
         """Raw commands and replies over one socket."""
-        link = Link(self.port, self.host)
+        link = Link(port or self.port, self.host)
         self.opened.append(link)
         if self.database:
             assert link.ask(b"SELECT", b"%d" % self.database) == b"+OK\r\n"

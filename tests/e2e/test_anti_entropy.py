@@ -10,6 +10,7 @@ from cluster.placement.keys import DATABASE_AT, RECEIPTS
 from cluster.repair.rate import BURST_BYTES
 from cluster.versions.state import from_record
 from engine import Engine
+from resp_kv.config.sentinel import TOOL_NAME
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.server import eventually
 
@@ -45,8 +46,8 @@ def partitions(cluster, number):
 
 
 def keys_shown(cluster):
-    """The sum of the nodes' shares, which a connection is shown that has read the map."""
-    readers = cluster.clients(driver_info=redis.DriverInfo("map"))     # so that others are not taken for them
+    """The sum of the nodes' shares, which a tool is shown that has read the map."""
+    readers = cluster.clients(client_name=TOOL_NAME)
     pipes = [client.pipeline(transaction=False) for client in readers]
     return sum(pipe.cluster("SLOTS").dbsize().execute()[1] for pipe in pipes)
 

@@ -149,9 +149,7 @@ def test_only_the_scripts_whole_database_is_refused(cluster):
 def test_a_cluster_client_kills_it_at_all_masters(cluster):
     use_threshold(cluster, 100)
     nodes = leader_first(cluster, SPREAD)
-    links = [node.link() for node in nodes]
-    for link in links:
-        link.ask(b"CLUSTER", b"SLOTS")
+    links = [node.link(node.cluster_client_port) for node in nodes]
     with redis.RedisCluster(nodes[1].host, nodes[1].port) as client:
         for kill in (lambda: all(link.ask(b"SCRIPT", b"KILL") == b"+OK\r\n" for link in links[::-1]),
                      lambda: client.execute_command("SCRIPT KILL", target_nodes=client.PRIMARIES)):

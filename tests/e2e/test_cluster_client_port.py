@@ -11,8 +11,8 @@ import redis
 
 from resp_kv.client import Client
 from tests.e2e.certificates import make_certificates, needs_openssl, tls_options
-from tests.e2e.cluster import SECRET, Cluster
-from tests.e2e.server import eventually, read_to_end
+from tests.e2e.cluster import SECRET, Cluster, accepted
+from tests.e2e.server import Node, eventually, read_to_end
 from tests.e2e.test_backup import run
 from tests.e2e.test_tls import options_of
 from tests.e2e.two_servers import TIMEOUT_S, Link, free_port
@@ -22,12 +22,12 @@ NAMES = [f"name:{number}" for number in range(100)]
 
 @pytest.fixture(scope="module")
 def mixed(tmp_path_factory):
-    """Three nodes, of which the last has no such port."""
+    """Three nodes, of which the last has the default port."""
     cluster = Cluster(tmp_path_factory.mktemp("mixed"), "--cluster-partitions", "16")
     for node in cluster.nodes[:2]:
         node.cluster_port = free_port()
         node.options += ("--cluster-client-port", str(node.cluster_port))
-    cluster[2].cluster_port = cluster[2].port
+    cluster[2].cluster_port = cluster[2].cluster_client_port
     with cluster:
         cluster[0].client().mset(dict.fromkeys(NAMES, "v"))
         cluster.catch_up()
@@ -79,7 +79,7 @@ def test_a_node_is_named_by_either_address(mixed):
 def test_the_others_hear_of_another_port(mixed):
     first, second, third = mixed.nodes
     first.client().config_set("cluster-announce-client-port", 999)
-    eventually(lambda: all_tell(mixed, [999, second.cluster_port, third.port]))
+    eventually(lambda: all_tell(mixed, [999, second.cluster_port, third.cluster_port]))
     link = Link(second.cluster_port)
     eventually(lambda: any(link.ask(b"GET", name.encode()).endswith(b" 127.0.0.1:999\r\n") for name in NAMES))
     link.close()
@@ -88,6 +88,33 @@ def test_the_others_hear_of_another_port(mixed):
     mixed.kill(2)
     mixed.start(2, "--cluster-client-port", str(third.cluster_port))
     eventually(lambda: all_tell(mixed, [node.cluster_port for node in mixed.nodes]))
+
+
+def test_the_default_port_is_named_from_the_upgrade_on_and_not_behind_a_nat(tmp_path):
+    def exports_each_key_once():
+        said = run("export", tmp_path / "all.rdb", "--scan", "--from", f"redis://127.0.0.1:{first.port}")
+        (tmp_path / "all.rdb").unlink()
+        return said.startswith("100 keys")
+
+    with Cluster(tmp_path, "--cluster-partitions", "8", "--cluster-version", "5") as cluster:
+        first, second, third = cluster.nodes
+        first.client().mset(dict.fromkeys(NAMES, "v"))
+        assert all_tell(cluster, [node.port for node in cluster.nodes]) and exports_each_key_once()
+        first.client().execute_command("KV.TOPOLOGY", "UPGRADE")
+        assert ports_told_by(first.client()) == {node.cluster_client_port for node in cluster.nodes}
+        second.client().config_set("cluster-announce-port", second.port)
+        eventually(lambda: first.link().ask(b"CLUSTER", b"SLOTS").startswith(b"-ERR no map of slots"))
+        assert first.client().dbsize() == len(NAMES) and exports_each_key_once()
+        second.client().config_set("cluster-announce-client-port", 999)
+        eventually(lambda: accepted(lambda: all_tell(
+            cluster, [first.cluster_client_port, 999, third.cluster_client_port])))
+
+
+def test_a_node_does_not_start_if_another_program_has_the_default_port(tmp_path):
+    node = Node(tmp_path, "--cluster-enabled", "yes")
+    with socket.create_server(("127.0.0.1", node.cluster_client_port)):
+        node.start(wait=False)
+        assert node.process.wait(TIMEOUT_S) == 1 and "another one with --cluster-client-port" in node.log
 
 
 def test_users_and_limits_apply(make_node):
@@ -115,4 +142,12 @@ def test_it_speaks_tls_on_a_node_with_a_tls_port(make_node, tmp_path):
     for options in {}, options_of(folder, "other"):
         with pytest.raises(redis.ConnectionError), redis.Redis(port=port, retry=None, **options) as refused:
             refused.ping()
-    assert ports_told_by(node.client()) == {node.port}
+    with pytest.raises(redis.ResponseError, match="Connect with TLS, or set cluster-client-tls no"):
+        ports_told_by(node.client())
+    node.kill()
+    node.start("--cluster-client-tls", "no")
+    with redis.RedisCluster("127.0.0.1", node.port) as client:
+        assert [master.port for master in client.get_nodes()] == [port] and client.get("a") == b"1"
+    with pytest.raises(redis.ResponseError, match="Connect without TLS"), redis.Redis(
+            port=tls_port, **options_of(folder)) as secure:
+        ports_told_by(secure)

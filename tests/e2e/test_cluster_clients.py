@@ -101,7 +101,6 @@ def test_plain_redis_py_on_any_node(cluster, number, protocol):
 
 @pytest.mark.long
 def test_plain_and_cluster_clients_side_by_side_find_every_key_once(redis_cli, tmp_path):
-    """On a cluster of its own, which has not met the clients of other tests."""
     with Cluster(tmp_path, "--cluster-partitions", "16") as cluster:
         plain = cluster[1].client(decode_responses=True)
         plain.mset(dict.fromkeys(NAMES, "v"))
@@ -138,8 +137,9 @@ def cli(redis_cli, cluster, *words, number=0):
                           capture_output=True, timeout=240)
 
 
-def cluster_tool(redis_cli, cluster, command, *words, exit_code=0):
-    done = subprocess.run([redis_cli, "--cluster", command, f"127.0.0.1:{cluster[0].port}", *words],
+def cluster_tool(redis_cli, cluster, command, *words, exit_code=0, port="cluster_client_port"):
+    address = f"127.0.0.1:{getattr(cluster[0], port)}"
+    done = subprocess.run([redis_cli, "--cluster", command, address, *words],
                           text=True, capture_output=True, timeout=240)
     assert done.returncode == exit_code, done.stdout + done.stderr
     return done.stdout + done.stderr
@@ -156,11 +156,11 @@ def test_redis_cli_follows_the_map(redis_cli, cluster, number):
 def test_redis_cli_cluster_check_info_and_call(redis_cli, cluster):
     cluster[0].client().mset({name: "v" for name in NAMES})
     cluster.catch_up()
-    output = cluster_tool(redis_cli, cluster, "check")
-    assert "[OK] All nodes agree about slots configuration." in output
-    assert "[OK] All 16384 slots covered." in output
-    assert "[OK] 300 keys in 3 masters." in output
-    assert "WARNING" not in output and "ERR" not in output
+    for port, count in ("port", ") -> 300 keys |"), ("cluster_client_port", "[OK] 300 keys in 3 masters."):
+        output = cluster_tool(redis_cli, cluster, "check", port=port)
+        assert "[OK] All nodes agree about slots configuration." in output
+        assert "[OK] All 16384 slots covered." in output
+        assert count in output and "WARNING" not in output and "ERR" not in output
     output = cluster_tool(redis_cli, cluster, "info")
     assert "[OK] 300 keys in 3 masters." in output
     assert len(re.findall(r"slots \| 0 slaves\.", output)) == 3

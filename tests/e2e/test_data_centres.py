@@ -13,6 +13,7 @@ import time
 import pytest
 import redis
 
+from resp_kv.config.addresses import CLUSTER_CLIENT_OFFSET
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster, texts
 from tests.e2e.distance import Distance
 from tests.e2e.load import Load
@@ -81,7 +82,7 @@ def test_clients_are_told_of_their_own_data_centre(cluster):
     cluster[0].client().mset(dict.fromkeys(keys, "1"))
     for dc, entry in ("a", cluster[0]), ("b", cluster[3]):
         cluster.catch_up()                 # also with what was deleted on the other side
-        here, client = ports(cluster, dc), entry.client()
+        here, client = {port + CLUSTER_CLIENT_OFFSET for port in ports(cluster, dc)}, entry.client()
         assert {int(address.rpartition(":")[2]) for address in client.cluster("NODES")} == here
         assert {row[2][1] for row in entry.link().value(b"CLUSTER", b"SLOTS")} == here
         assert client.cluster("INFO")["cluster_known_nodes"] == "4"

@@ -185,7 +185,6 @@ def test_a_cluster_client_counts_at_the_master(three):
         master = client.get_node_from_key("a")
         other = next(node for node in client.get_primaries() if node != master)
         own, foreign = (node.redis_connection for node in (master, other))
-        foreign.cluster("SLOTS")
         with pytest.raises(redis.ResponseError, match="slot 15495 not handled by this node"):
             foreign.hotkeys_start([HotkeysMetricsTypes.NET], slots=[15495])
         own.hotkeys_start([HotkeysMetricsTypes.NET], slots=[15495])

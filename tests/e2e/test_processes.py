@@ -54,7 +54,7 @@ def test_each_serves_every_key_and_a_second_pair_is_refused(pair, tmp_path):
     assert [other.get(f"k{number}") for number in range(100)] == [b"%d" % number for number in range(100)]
     assert other.incr("k1") == 2 and one.get("k1") == b"2"
     with redis.RedisCluster("127.0.0.1", pair.port) as client:
-        assert sorted(node.port for node in client.get_nodes()) == [pair.port + 1, pair.port + 2]
+        assert {node.port - pair.cluster_client_port for node in client.get_nodes()} == {1, 2}
         assert sum(int(client.get(f"k{number}")) for number in range(100)) == sum(range(100)) + 1
     assert "2 members" in pair.log and "of 3 copies" not in pair.log
     assert topology(pair)["copies"] == 1

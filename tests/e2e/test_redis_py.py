@@ -210,7 +210,7 @@ def test_cluster_topology(cluster, cluster_node):
     nodes = cluster.cluster_nodes()
     assert len(nodes) == 1
     (address, fields), = nodes.items()
-    assert address == f"127.0.0.1:{cluster_node.port}"
+    assert address == f"127.0.0.1:{cluster_node.cluster_client_port}"
     assert fields["slots"] == [["0", "16383"]]
     assert "myself" in fields["flags"] and "master" in fields["flags"]
     assert cluster.cluster_keyslot("foo") == 12182

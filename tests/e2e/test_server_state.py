@@ -69,8 +69,8 @@ def test_clients_are_listed_unblocked_and_killed_at_any_node(cluster, clients):
 
 def test_a_cluster_client_is_shown_the_clients_of_one_node(cluster, clients):
     _, elsewhere = connection_to(cluster[1], "SUBSCRIBE", "any")
-    clients[0].execute_command("CLUSTER", "SLOTS")
-    assert clients[0].client_list(client_id=[elsewhere]) == []
+    with redis.Redis(port=cluster[0].cluster_client_port) as master:
+        assert master.client_list(client_id=[elsewhere]) == []
 
 
 def test_a_pause_holds_back_the_writes_of_all_nodes(cluster, clients):

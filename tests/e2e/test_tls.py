@@ -11,7 +11,7 @@ import redis
 
 from tests.e2e import forking
 from tests.e2e.certificates import make_certificates, needs_openssl, renew, tls_options
-from tests.e2e.cluster import FEW_PARTITIONS, Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster, reached_by
 from tests.e2e.conftest import tool
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import free_port
@@ -174,7 +174,7 @@ def test_the_command_line(tls_cluster):
     node.start(wait=False)
     client = redis.Redis(port=node.port, **options_of(folder))
     eventually(lambda: answers(client) and client.cluster("INFO")["cluster_state"] == "ok")
-    eventually(lambda: f"127.0.0.1:{node.port}" in tls_cluster[0].client().cluster("NODES"))
+    eventually(lambda: node.port in reached_by(tls_cluster[0].client()))
     done = forking.run("cluster", "leave", client.cluster("MYID"), "--at", f"127.0.0.1:{node.port}",
                        env=os.environ | environment)
     assert done.returncode == 0, done.stdout + done.stderr

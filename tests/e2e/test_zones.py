@@ -25,7 +25,7 @@ def test_three_zones(tmp_path):
     with Cluster(tmp_path, *FEW_PARTITIONS, dcs="abc") as cluster:
         check_one_redis(cluster.nodes[:2])
         with redis.RedisCluster(cluster[0].host, cluster[0].port) as follower:
-            assert {node.port for node in follower.get_primaries()} == {cluster[0].port}
+            assert {node.port for node in follower.get_primaries()} == {cluster[0].cluster_client_port}
             follower.mset_nonatomic({f"k{number}": 1 for number in range(30)})
             assert follower.dbsize(target_nodes=follower.PRIMARIES) == len(list(follower.scan_iter())) == 30
 

@@ -9,36 +9,41 @@ import subprocess
 import sys
 import time
 
+from resp_kv.config.addresses import BUS_PORT_OFFSET, CLUSTER_CLIENT_OFFSET
+
 TIMEOUT_S = 120             # no test waits so long on purpose: it is for machines that are busy
-PORTS_EACH = 600
+OFFSETS = (0, CLUSTER_CLIENT_OFFSET, BUS_PORT_OFFSET)
+PORTS_EACH = 500
 
 
 def ports():
-    """Where to look: bus ports lie 10,000 higher, below those of outgoing connections. Tests that run side
-    by side (pytest-xdist) have ports of their own, so that no two find the same one free."""
+    """Where to look: ports for cluster clients lie in the gaps, and bus ports above all these, but below
+    those of outgoing connections. Tests that run side by side (pytest-xdist) have ports of their own, so
+    that no two find the same one free."""
+    usable = [10_500 + step for step in range(BUS_PORT_OFFSET) if step // CLUSTER_CLIENT_OFFSET % 2 == 0]
     worker = os.environ.get("PYTEST_XDIST_WORKER")
     if worker is None:
-        return 10_500, 20_500
-    first = 10_500 + int(worker.removeprefix("gw")) % 16 * PORTS_EACH
-    return first, first + PORTS_EACH
+        return usable
+    first = int(worker.removeprefix("gw")) * PORTS_EACH % len(usable)
+    return usable[first:first + PORTS_EACH]
 
 
-PORTS = range(*ports())
+PORTS = ports()
 TRIED = itertools.count(random.randrange(len(PORTS)))
 
 
 def free_port(count=1):
-    """The first of so many ports in a row that are free together with their bus ports, 10,000 higher.
+    """The first of so many ports in a row that are free together with the ports that follow from them.
 
     None that the kernel gives to whoever connects somewhere: it could be gone again before the
     server is up, or while it is down between two starts. For the same reason they are given out in turn.
     """
     while True:
         row = [PORTS[next(TRIED) % len(PORTS)] for _ in range(count)]
-        if row[-1] < row[0]:
+        if row[-1] != row[0] + count - 1:
             continue
         try:
-            for number in (*row, *[port + 10_000 for port in row]):
+            for number in [port + offset for port in row for offset in OFFSETS]:
                 with socket.socket() as probe:
                     probe.bind(("127.0.0.1", number))
         except OSError:

@@ -28,7 +28,7 @@ class Node(replicated.Node):
 
 
 class Mapped(Replicated):
-    """`with_port` are the nodes that have a cluster-client-port."""
+    """`with_port` are the nodes that announce a cluster-client-port."""
 
     node_class = Node
 
@@ -42,7 +42,7 @@ class Mapped(Replicated):
     def set_addresses(self, node):
         for row, other in zip(node.whole.membership.table.rows, self.nodes, strict=True):
             row.place = row.place._replace(ip="10.0.0.1", port=FIRST_PORT + other.number,
-                                           cluster_client_port=other.rig.node.announced_cluster_port)
+                                           cluster_client_port=other.rig.config.get("cluster-client-port"))
 
     def cluster_client(self, number, host="10.1.0.1"):
         """Return a new connection to the port that the map names for a node."""
@@ -97,13 +97,5 @@ def moved(key, port):
 @pytest.fixture
 def nodes(tmp_path):
     made = Mapped(tmp_path)
-    yield made
-    made.close()
-
-
-@pytest.fixture
-def guessing(tmp_path):
-    """The same without a cluster-client-port."""
-    made = Mapped(tmp_path, with_port=())
     yield made
     made.close()

@@ -11,9 +11,9 @@ DETECTION_MS = 4000
 
 
 class Restarting(Mapped):
-    def __init__(self, folder, size=4, partitions=4, with_port=None):
+    def __init__(self, folder, size=4, partitions=4):
         self.killed, self.connections = set(), {}
-        super().__init__(folder, range(size) if with_port is None else with_port, size, partitions)
+        super().__init__(folder, range(size), size, partitions)
 
     def running(self):
         return [node for node in self.nodes if node.number not in self.killed]

@@ -61,6 +61,7 @@ NO_READERS = ("cli/", "config/contradictions.py", "config/directives.py", "confi
 # Modules of a single node that name a directive of clusters, and why it still has no effect there.
 ONLY_PASSED_ON = {
     "commands/cluster/cluster.py": "KV.NODES shows the labels",
+    "commands/cluster/map_ports.py": "its commands need a cluster",
     "commands/cluster/topology.py": "its commands need a cluster",
     "commands/other_nodes.py": "it tells the other nodes",
     "commands/versions/consistency.py": "the only replica is in the node's own data centre",

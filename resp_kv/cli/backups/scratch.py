@@ -28,8 +28,10 @@ from resp_kv.cli.local.node import ADDRESS, PROGRAM, NodeProcess, why_unavailabl
 from resp_kv.cli.output import progress
 from resp_kv.cli.processes import end_with_parent
 from resp_kv.cli.transfer.servers import fields
+from resp_kv.config.addresses import CLUSTER_CLIENT_OFFSET
 from resp_kv.shell.sizing.limits import SystemLimits
 
+OFFSETS = (0, CLUSTER_CLIENT_OFFSET, BUS_OFFSET)
 PORTS = range(8200, 9000)              # their bus ports lie below those of outgoing connections
 SETTINGS = ("read-request-timeout 60000", "write-request-timeout 60000")
 SMALL_BUDGETS = ("memtable-bytes 64mb", "block-cache-bytes 32mb")      # where no limit sizes them
@@ -177,7 +179,7 @@ def reserved_ports(count: int) -> Iterator[int]:
     listens on them until the backup is fetched. Raises Failure."""
     for first in random.sample(PORTS, len(PORTS)):
         with contextlib.ExitStack() as locks:
-            if all(reserve(port, locks) and is_free(port) and is_free(port + BUS_OFFSET)
+            if all(reserve(port, locks) and all(is_free(port + offset) for offset in OFFSETS)
                    for port in range(first, first + count)):
                 yield first
                 return

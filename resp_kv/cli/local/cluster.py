@@ -199,7 +199,8 @@ def _say_lacking_ports(node, layout, say):
             ("sentinel-read-port", layout.read_port(node.number), node.read_port),
             ("console-port", layout.console_port(node.number), node.console_port)):
         if port != usual:
-            say(f"node {node.number} gets no {name}, since {usual} is in use; choose another first one with "
+            got = f"{name} {port}" if port else f"no {name}"
+            say(f"node {node.number} gets {got}, since {usual} is in use; choose another first one with "
                 f"--set '{name} PORT'")
 
 

@@ -133,11 +133,11 @@ class Layout:
         return first and first + number - 1
 
     def cluster_client_port(self, number):
-        """Return a node's port for cluster clients, or 0. --set may name that of the first node, or 0."""
+        """Return a node's port for cluster clients, or 0. --set may name that of the first node."""
         if self.is_standalone:
             return 0
-        first = int(self.value_of("cluster-client-port") or self.places[0].port + CLUSTER_CLIENT_OFFSET)
-        return first and first + number - 1
+        first = int(self.value_of("cluster-client-port") or 0) or self.places[0].port + CLUSTER_CLIENT_OFFSET
+        return first + number - 1
 
     def console_port(self, number: int) -> int:
         """Return a node's console-port, or 0. --set may name that of the first node, or 0."""

@@ -23,6 +23,7 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.local.layout import secret
 from resp_kv.cli.pidfd import pidfd_open, send_signal
 from resp_kv.cli.signals import how_it_ended
+from resp_kv.config import addresses
 from resp_kv.shell import new_cluster
 from resp_kv.shell.host import written
 from resp_kv.shell.sizing.limits import NODE_COUNT_VARIABLE
@@ -66,15 +67,17 @@ class NodeProcess:
         return has_left(self.folder)
 
     def check_ports(self) -> None:
-        """Failure when another program has one of them. The node does without a port for cluster clients, a
-        read port or a console that --set has not named, so that an earlier release's cluster still starts."""
+        """Failure when another program has one of them. So that an earlier release's cluster still starts,
+        the node does without a read port or a console that --set has not named, and takes the server's
+        default for cluster clients."""
         ports = {"port": self.place.port, "bus port": self.place.bus_port}
         if self.sentinel_port:
             ports["Sentinel port"] = self.sentinel_port
-        if self.layout.value_of("cluster-client-port"):
+        if self.cluster_client_port:
+            is_named = int(self.layout.value_of("cluster-client-port") or 0)
+            if not is_named and why_unavailable(self.cluster_client_port):
+                self.cluster_client_port = self.place.port + addresses.CLUSTER_CLIENT_OFFSET
             ports["cluster-client-port"] = self.cluster_client_port
-        elif why_unavailable(self.cluster_client_port):
-            self.cluster_client_port = 0
         if self.layout.value_of("sentinel-read-port"):
             ports["sentinel-read-port"] = self.read_port
         elif why_unavailable(self.read_port):

@@ -65,7 +65,6 @@ def doctor(at, password, as_json):
         findings += exposed
         recommendations += advised
         findings += of_seeds(nodes, sight.members)
-        recommendations += for_cluster_clients(nodes)
         recommendations += for_keys_across_slots(nodes, sight.adviser)
         recommendations += for_transfers(nodes)
         recommendations += syncs.for_slow_disks(sync_times)
@@ -139,8 +138,8 @@ def has_swap(root):
 def about(address, info, password):
     """What matters of one node, beside its INFO. Raises Failure."""
     with Connection(address, password, ASK_S) as node:
-        settings = node.ask("CONFIG", "GET", "maxclients", "cluster-seeds", "cluster-client-port",
-                            "shared-port", "repair-rate-limit", *access.SETTINGS, *SAME_EVERYWHERE, *SETTINGS)
+        settings = node.ask("CONFIG", "GET", "maxclients", "cluster-seeds", "shared-port",
+                            "repair-rate-limit", *access.SETTINGS, *SAME_EVERYWHERE, *SETTINGS)
         has_crossed_slots = "errorstat_CROSSSLOT" in node.ask("INFO", "errorstats")
         asked_ms = time.time() * 1000
         seconds, micros = node.ask("TIME")
@@ -186,15 +185,6 @@ def of_seeds(nodes, members):
             if members.get(seed.replace("[", "").replace("]", "")):
                 yield (f"{node['address']} has the client port {seed} in its cluster-seeds: name the bus "
                        f"port, by default the client port plus {addresses.BUS_PORT_OFFSET}")
-
-
-def for_cluster_clients(nodes):
-    """Yield a recommendation, which leaves the exit code alone: many clusters have no cluster clients."""
-    guessing = [node["address"] for node in nodes if [node["settings"].get(name) for name in (
-        "cluster-enabled", "cluster-standalone", "cluster-client-port")] == ["yes", "no", "0"]]
-    if guessing:
-        yield (f"set cluster-client-port on {', '.join(guessing)}, and let cluster clients reach it. Without "
-               "it a node has to guess who is a cluster client (docs/clients.md)")
 
 
 def for_keys_across_slots(nodes, adviser):

@@ -25,6 +25,7 @@ from resp_kv.cli.connecting.by_url import TLS_OPTIONS, Members, cause_of, choose
 from resp_kv.cli.connecting.urls import PERCENT_ENCODING
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.transfer.urls import database_in, shown
+from resp_kv.config.sentinel import TOOL_NAME
 from resp_kv.rdb.versions import REDIS_VERSIONS
 
 Address = tuple[str, int]
@@ -215,10 +216,13 @@ def tls_checks(url: str) -> dict[str, Any]:
 
 
 def ask_for_share(connection: Connection) -> None:
-    """Log in and read the map of slots, after which resp-kv shows the node's share whatever `cluster-scan`
-    says. It uses its own library name, or redis-py clients on this host would count as cluster clients."""
+    """Log in as a tool and read the map of slots, after which resp-kv shows the node's share at any port,
+    whatever `cluster-scan` says. HELLO needs no right. With a library name of its own, the nodes keep its map
+    apart from those of redis-py clients on this host."""
     link: Any = connection
     link.on_connect()
+    link.send_command("HELLO", link.protocol, "SETNAME", TOOL_NAME)
+    link.read_response()
     link.send_command("CLIENT", "SETINFO", "LIB-NAME", "resp-kv")
     with suppress(ResponseError):          # its user may lack the right
         link.read_response()

@@ -15,9 +15,11 @@ from functools import partial
 from typing import NamedTuple
 
 from cluster.placement.keys import SLOTS, slot_of
+from resp_kv.commands.cluster.map_ports import check_ports, port_for
 from resp_kv.commands.keys.scanning import check_complete
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.table import arg, command, container
+from resp_kv.config.addresses import announced_cluster_client_port, founding_version
 from resp_kv.errors import CommandError
 from resp_kv.node.cluster_view import DOWN, GONE, SUSPECT, UP, NodeLine
 from resp_kv.printable import printable
@@ -83,12 +85,16 @@ class Member(NamedTuple):
         return "fail" if self.state == DOWN else "online"
 
 
-def members(client):
-    """The nodes that clients are told of: those of this data centre, and whoever else is master of
-    something."""
+def read_map(client, *, is_program=True):
+    """Return the nodes that clients are told of: those of this data centre, and whoever else is master of
+    something. `is_program` if the client may ask for other connections. Raises CommandError."""
     lines = all_lines(client.node)
     here = next(line.dc for line in lines if line.is_myself)
-    return [member_of(client, line) for line in lines if line.dc == here or line.ranges]
+    lines = [line for line in lines if line.dc == here or line.ranges]
+    if is_connection(client):
+        check_ports(client, lines)
+        client.node.others.note_map_read(client, is_program=is_program)
+    return [member_of(client, line) for line in lines]
 
 
 def all_lines(node):
@@ -100,10 +106,11 @@ def all_lines(node):
 def lone_line(node):
     config = node.config
     host, port, bus_port = node.announce
+    cluster_client_port = announced_cluster_client_port(config.get, founding_version(config.get))
     return NodeLine(node.node_id, host, port, bus_port,
                     config.get("cluster-announce-hostname"), config.get("node-dc"),
                     config.get("node-rack"), config.get("node-weight"), UP, True,
-                    ((0, SLOTS - 1),), cluster_client_port=node.announced_cluster_port)
+                    ((0, SLOTS - 1),), cluster_client_port=cluster_client_port)
 
 
 def member_of(client, line):
@@ -118,8 +125,7 @@ def address_for(client, place, is_myself):
     if is_myself and not node.config.get("cluster-announce-ip"):
         ip = own_address(client) or ip
     endpoint = {"ip": ip, "hostname": place.hostname or "?", "unknown-endpoint": None}
-    port = (node.may_use_cluster_ports(client) and place.cluster_client_port) or place.port
-    return ip, endpoint[node.config.get("cluster-preferred-endpoint-type")], port
+    return ip, endpoint[node.config.get("cluster-preferred-endpoint-type")], port_for(client, place)
 
 
 def endpoint_of(client, member):
@@ -183,9 +189,8 @@ def myshardid(client, args):
          summary="One line about each node: id, address, flags, slots.")
 def nodes(client, args):
     # Without a library it is a person or `redis-cli --cluster`, which asks over each of its connections.
-    if is_connection(client):
-        client.node.others.note_nodes_read(client, is_program=bool(client.lib_name))
-    return Verbatim("".join([node_line(client, member) for member in members(client)]))
+    members = read_map(client, is_program=bool(getattr(client, "lib_name", b"")))
+    return Verbatim("".join([node_line(client, member) for member in members]))
 
 
 def is_reached(member):
@@ -206,21 +211,14 @@ def node_line(client, member):
          complexity="O(N) where N is the total number of Cluster nodes",
          summary="Ranges of slots with the node that serves each.")
 def slots(client, args):
-    note_map(client)
     rows = [[first, last, [member.endpoint, member.port, member.id, other_names(client, member)]]
-            for member in members(client) for first, last in member.ranges]
+            for member in read_map(client) for first, last in member.ranges]
     return sorted(rows, key=lambda row: row[0])
 
 
 def is_connection(client):
     """A script that asks for the map changes nothing about its connection, which may be at another node."""
     return getattr(client, "source", None) != "lua"
-
-
-def note_map(client):
-    """This client goes by the slots from now on, and wants to hear when they have moved."""
-    if is_connection(client):
-        client.node.others.note_slots_read(client)
 
 
 def other_names(client, member):
@@ -235,8 +233,7 @@ def other_names(client, member):
          complexity="O(N) where N is the total number of cluster nodes",
          summary="Every shard with its slots and its node.")
 def shards(client, args):
-    note_map(client)
-    return [shard(member) for member in members(client)]
+    return [shard(member) for member in read_map(client)]
 
 
 def shard(member):

@@ -4,14 +4,13 @@ A plain client asks one node and needs all keys. A cluster client asks every nod
 share (shares.py). Either way the node runs a ClusterScan: it has each partition scanned by the first replica
 in rank that is not behind (local.py), and joins the replies. A whole database lies in one partition.
 
-Where the port does not tell the kind of client, the node first asks the others (client_kind.py). PUBSUB goes
-by the same answer: it counts the listeners of this node, or of all.
+The port tells the kind of client. PUBSUB goes by it too: it counts the listeners of this node, or of all.
 
 A cursor carries a tag for what its scan covers. So a SCAN goes on as it began, over any connection. Requests
 travel as the body of an `X` frame: SCAN_REQUEST, then RESP commands.
 
-    KNOWS origin                                 the maps of slots that this origin has read there
-    HOLDS origin                                 the same as a Report (totals.py)
+    HOLDS origin                                 the maps of slots that this origin has read there (totals.py)
+    KNOWS origin                                 those maps alone, for nodes of release 0.6.0
     WALK db resp demand first last ...; command  the command's reply for those ranges of slots
 """
 
@@ -28,6 +27,7 @@ from cluster.placement.partitions import slots_of
 from cluster.quorum.levels import LOCAL_ONE, QUORUM
 from cluster.quorum.outcome import MOVED_ON
 from cluster.timing import timers
+from resp_kv.commands.cluster.map_ports import is_tool
 from resp_kv.commands.keys.scanning import ALL_NODES_TAG, BUCKETS, POSITIONS, SHARE_TAGS
 from resp_kv.commands.reply_limit import ReplyTooLarge
 from resp_kv.commands.routes import Route
@@ -36,9 +36,9 @@ from resp_kv.commands.table import row_of
 from resp_kv.errors import ProtocolError
 from resp_kv.resp.encoding import decoded_commands, elements_of, encoded_commands, encoded_reply
 from resp_kv.routing.execute.forwarding import ReplySink
-from resp_kv.routing.scan.client_kind import decoded_readings, encoded_readings, origin_of
 from resp_kv.routing.scan.level_check import LEVELS_OF_ONE, MAJORITIES, check_level, is_evident
 from resp_kv.routing.scan.local import BEHIND, REFILLING, Demand, ReplicaScans, partitions_in
+from resp_kv.routing.scan.map_readers import encoded_readings, origin_of
 from resp_kv.routing.scan.shares import Shares
 from resp_kv.routing.scan.totals import (
     is_total,
@@ -58,8 +58,6 @@ SCAN_MS_MAX = 600_000                  # a scan of a large database takes long
 WATCH_MS = 100                         # between two looks at whether a scanning node still responds
 NO_REPLICA = "CLUSTERDOWN some keys have no replica that is alive"
 NO_WHOLE_REPLICA = "CLUSTERDOWN no replica of this database is alive"
-ONLY_A_SHARE = ("SCAN, KEYS or DBSIZE showed only this node's share to a client that was taken for a cluster "
-                "client (set cluster-client-port, or see cluster-scan)")
 
 
 class ScanCommand(NamedTuple):
@@ -74,8 +72,8 @@ class ScanCommand(NamedTuple):
 class ClusterScans:
     """The scans that a node runs or serves. Each `then` takes an encoded reply or an error, and None."""
 
-    def __init__(self, node, coordinator, advise, job_of):
-        self.node, self.coordinator, self.advise, self.job_of = node, coordinator, advise, job_of
+    def __init__(self, node, coordinator, job_of):
+        self.node, self.coordinator, self.job_of = node, coordinator, job_of
         self.roster, self.shares = coordinator.roster, Shares(node, coordinator.roster)
         self.readers, self.replicas = self.shares.readers, ReplicaScans(node, coordinator)
 
@@ -104,52 +102,40 @@ class ClusterScans:
         return self.node.config.get("cluster-scan")
 
     def gets_share(self, client):
-        """Return whether the client is shown only this node's share. If not, other nodes may still know
-        it as a cluster client."""
-        if self.mode == "share" or len(self.roster.members) == 1 or client.id in self.readers.ids:
+        """Return whether the client is shown only this node's share. Our tools ask for that at any port, by
+        reading the map of slots under their name."""
+        if self.mode == "share" or len(self.roster.members) == 1:
             return True
-        return self.mode == "auto" and self.is_cluster_client(client)
+        return (self.mode == "auto" and self.is_cluster_client(client)) or (
+            client.id in self.readers.ids and is_tool(client))
 
     def is_cluster_client(self, client):
-        """Return whether this connection is known to route by the map of slots."""
-        return (client.on_cluster_port or client.id in self.readers.ids
-                or client.pipeline.redirection.knows_map or self.node.config.get("cluster-redirect") == "yes")
-
-    def must_guess(self, client):
-        return self.mode == "auto" and self.node.must_guess(client)
+        """Return whether this connection has to route by the map of slots."""
+        return client.on_cluster_port or self.node.config.get("cluster-redirect") == "yes"
 
     def start(self, client, row, args, then):
         """Answer a command that is not local."""
         def scan(share):
             (CursorScan if row.name == "scan" else ClusterScan)(self, client, row, args, share, then).start()
 
-        def decided(readings, agreed=None):
-            if not self.gets_share(client):
-                if not any(reading.is_running for reading in readings):
-                    return scan(None)
-                self.advise(ONLY_A_SHARE)
-            if agreed is not None:
-                return scan(agreed)
-            is_settled = self.shares.is_settled(client) and self.gets_share(client)
-            scan(self.shares.own if is_settled else self.shares.share_for(client, row.name, readings))
-
         def reported(replies):
             report = joined_reports(replies)
-            decided((report.with_unseen() if self.gets_share(client) else report).readings,
-                    total_share(self.shares, report) if adds_up else None)
+            if adds_up and (agreed := total_share(self.shares, report)) is not None:
+                scan(agreed)
+            elif self.shares.is_settled(client):
+                scan(self.shares.own)
+            else:
+                scan(self.shares.share_for(client, row.name, report.with_unseen().readings))
 
         adds_up = self.mode == "auto" and is_total(row.name, args)
         if row.name == "scan" and (cursor := scan_cursor(args[1])):
             scan(self.shares.by_tag.get(cursor // POSITIONS))
-        elif not self.gets_share(client) and not self.must_guess(client):
+        elif not self.gets_share(client):
             scan(None)
-        elif not adds_up and self.gets_share(client) and (
-                self.mode != "auto" or self.shares.is_settled(client)):
+        elif not adds_up and (self.mode != "auto" or self.shares.is_settled(client)):
             scan(self.shares.own)
-        elif adds_up or client.on_cluster_port:
-            self.collect(client, b"HOLDS", partial(own_report, self.shares), reported)
         else:
-            self.collect_readings(client, decided)
+            self.collect_reports(client, reported)
 
     def start_whole(self, client, row, args, then):
         """Answer a command for a whole database."""
@@ -157,25 +143,9 @@ class ClusterScans:
 
     def count_listeners(self, client, row, args, then):
         """Answer a PUBSUB subcommand that counts subscribers."""
-        def decided(only_here):
-            then(encoded_reply(row.handler(client, args, only_here), client.resp == 3), None)
+        then(encoded_reply(row.handler(client, args, self.gets_share(client)), client.resp == 3), None)
 
-        if self.gets_share(client):
-            decided(True)
-        elif self.must_guess(client):
-            self.collect_readings(client, lambda readings: decided(any(one.is_running for one in readings)))
-        else:
-            decided(False)
-
-    def collect_readings(self, client, then):
-        """Call `then` with the maps that the nodes of this data centre have told the client's origin."""
-        self.collect(client, b"KNOWS", self.own_readings, lambda replies: then(
-            [reading for reply in replies for reading in decoded_readings(reply)]))
-
-    def own_readings(self, origin):
-        return encoded_readings(self.readers.readings_of(origin))
-
-    def collect(self, client, question, own_answer, then):
+    def collect_reports(self, client, then):
         """Call `then` with what the nodes of this data centre answer about the client's origin. A node that
         does not answer is left out, as soon as it counts as unresponsive."""
         def hear(member, reply, _):
@@ -195,9 +165,9 @@ class ClusterScans:
         answers = ScatterGather(1 + len(others), lambda replies, _: then(replies))
         awaited = {member: answers.slot(number) for number, member in enumerate(others)}
         for member in others:
-            self.ask(member, [[question, origin]], client.pipeline.read_timeout_ms, partial(hear, member))
+            self.ask(member, [[b"HOLDS", origin]], client.pipeline.read_timeout_ms, partial(hear, member))
         watch()
-        answers.slot(len(others))(own_answer(origin), None)
+        answers.slot(len(others))(own_report(self.shares, origin), None)
 
     def ask(self, member, lines, timeout_ms, then):
         body = SCAN_REQUEST + encoded_commands(lines)
@@ -215,7 +185,7 @@ class ClusterScans:
             lines = []
         match lines:
             case [[b"KNOWS", origin]]:
-                then(self.own_readings(origin), None)
+                then(encoded_readings(self.readers.readings_of(origin)), None)
             case [[b"HOLDS", origin]]:
                 then(own_report(self.shares, origin), None)
             case [[b"WALK", *numbers], [_, *_] as args]:

@@ -4,7 +4,7 @@ A cluster client asks the masters of its own map, and only MOVED makes it read a
 node that has joined or returned since. The masters that it knows then list that node's partitions as well,
 each partition at exactly one of them. KEYS and DBSIZE come here only where totals.py gives no share.
 
-Programs on one host with one library share an origin (client_kind.py), so a node cannot always tell whose map
+Programs on one host with one library share an origin (map_readers.py), so a node cannot always tell whose map
 is the old one. In doubt a key is listed twice, never left out. An old map is disregarded only if the origin
 has read a newer one, and
 
@@ -16,7 +16,7 @@ has read a newer one, and
                               After a join, also if it was opened since or the newer map was a refresh.
                               After a return, which costs no key in Redis Cluster, only if it was opened
                               since; for SCAN, which may repeat keys, the old map's program must have ended
-    where the node guesses    the program that read the old map has ended
+    on an ordinary port       the program that read the old map has ended
 
 The cursor of a SCAN carries a tag for the share with which it began, so a change of the map in the middle
 loses no key. A node that does not know the tag goes on over all partitions.
@@ -27,7 +27,7 @@ from typing import Any
 from zlib import crc32
 
 from resp_kv.commands.keys.scanning import SHARE_TAGS
-from resp_kv.routing.scan.client_kind import MapReaders, Reading
+from resp_kv.routing.scan.map_readers import MapReaders, Reading
 
 SHARES_MAX = 256               # that cursors may refer to
 LISTING = ("keys", "scan")
@@ -74,7 +74,8 @@ class Shares:
     def may_hold(self, client: Any, masters: frozenset[int]) -> bool:
         """Return whether a connection can belong to a cluster client that knows only these masters."""
         if client.pipeline is None or not (
-                client.on_cluster_port or client.id in self.readers.ids or self.node.must_guess(client)):
+                client.on_cluster_port or client.id in self.readers.ids
+                or client.pipeline.redirection.is_always):
             return False
         if self.newcomers <= masters:
             return True
@@ -85,8 +86,6 @@ class Shares:
         """Return the partitions to list for a client whose origin was told these maps."""
         held = {reading.masters for reading in readings if not self.masters <= reading.masters
                 and not self.is_replaced(reading, readings, client, command)}
-        if not readings and client.pipeline.redirection.knows_map:         # whoever told it has restarted
-            held = {self.masters - self.newcomers}
         if not held:
             return self.own
         return tuple(sorted(set(self.own).union(*map(self.taken_over, held))))

@@ -1,7 +1,7 @@
 """The shares of KEYS and DBSIZE, whose replies a cluster client adds up.
 
 Each key has to be listed by exactly one of the masters that the client asks. A master cannot tell which map
-is behind a connection: programs of one origin (client_kind.py) may have an old and a new one. So all masters
+is behind a connection: programs of one origin (map_readers.py) may have an old and a new one. So all masters
 divide the partitions in a way that is right for every map that the origin may hold. Only the masters that are
 in all these maps list anything, and a node that has joined or returned since lists nothing. They agree,
 because each decides by the same reports of all nodes, and not by its connection.
@@ -9,7 +9,7 @@ because each decides by the same reports of all nodes, and not by its connection
 An old map counts until the origin has read a newer one, its program seems to have ended, and every connection
 of the origin that is older than the new master has been used or closed. After a return it also counts
 for UNSEEN_MS, because redis-py keeps no connection open until its first command. Such an *unseen* program has
-most likely ended, so it never makes a client count as a cluster client, nor a key count twice.
+most likely ended, so it never makes a key count twice.
 
 SCAN keeps to shares.py, where a master always lists its own slots. A walk over all masters may take hours,
 and would miss keys if the division changed between two of them.
@@ -18,7 +18,7 @@ and would miss keys if the division changed between two of them.
 import re
 from typing import NamedTuple
 
-from resp_kv.routing.scan.client_kind import Reading, decoded_readings, encoded_readings, origin_of
+from resp_kv.routing.scan.map_readers import Reading, decoded_readings, encoded_readings, origin_of
 from resp_kv.routing.scan.shares import Awareness, Share, Shares, is_redirected
 
 UNSEEN_MS = 3_600_000

@@ -210,7 +210,7 @@ class RemoteScripts:
         """End a script of another node, once it is overdue. Raises CommandError."""
         self.catch_up()
         if not any(map(self.is_running, self.scripts.values())):
-            if (yield from self.was_just_killed(client, killer)):
+            if self.was_just_killed(client, killer):
                 return
             yield 2 * ANNOUNCED_AFTER_MS       # one may have begun a moment ago
         running = {channel: script for channel, script in self.scripts.items() if self.is_running(script)}
@@ -236,17 +236,10 @@ class RemoteScripts:
     def note_kill(self, state: State) -> None:
         self.killed_ms[killer_of(state)] = self.shell.peers.now_ms
 
-    def was_just_killed(self, client: Any, killer: str) -> Generator[int, None, bool]:
+    def was_just_killed(self, client: Any, killer: str) -> bool:
         """A cluster client sends the command to all masters, and some take any error for a failure. So
         each other node confirms a kill once."""
         killed_ms = self.killed_ms.pop(killer, None)
         if killed_ms is None or self.shell.peers.now_ms >= killed_ms + KILL_SHARED_MS:
             return False
-        scans = self.node.dispatcher.router.scans
-        if scans.is_cluster_client(client) or not scans.must_guess(client):
-            return bool(scans.is_cluster_client(client))
-        answers: list[Any] = []
-        scans.collect_readings(client, answers.append)
-        while not answers:
-            yield KILL_LOOK_MS
-        return any(reading.is_running for reading in answers[0])
+        return bool(self.node.others.is_cluster_client(client))

@@ -72,7 +72,8 @@ def doubts(config: Any) -> Iterator[str]:
     yield from unheard_port(config, ip, "cluster-announce-bus-port", bus_port(config.get))
     if port := cluster_client_port(config.get):
         yield from unheard_port(config, ip, "cluster-announce-client-port", port)
-        if config.get("cluster-announce-port") and not config.get("cluster-announce-client-port"):
+        if config.get("cluster-client-port") and config.get("cluster-announce-port") and (
+                not config.get("cluster-announce-client-port")):
             yield (f"cluster-announce-port is set, but cluster clients are told the real port {port}: behind "
                    "a NAT, set cluster-announce-client-port as well")
     if port := config.get("sentinel-read-port"):

@@ -25,7 +25,6 @@ from cluster.members.gossip_format import BadGossip
 from cluster.members.membership import GENERATION_LEAP, Events
 from cluster.members.membership import Options as GossipOptions
 from cluster.node import ClusterNode, Options
-from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.placement.databases import numbers_of, shown, whole_in
 from cluster.placement.document import DOCUMENT_FILE, Member, from_json
 from cluster.quorum import levels
@@ -36,7 +35,13 @@ from cluster.topology.format import decode_answer
 from cluster.topology.news import news
 from cluster.topology.redundancy import redundancy_of
 from cluster.topology.voter import FILE as VOTES_FILE
-from resp_kv.config.addresses import bus_port, is_optional, plain_address
+from resp_kv.config.addresses import (
+    announced_cluster_client_port,
+    bus_port,
+    founding_version,
+    is_optional,
+    plain_address,
+)
 from resp_kv.member.member import TICK_MS, LocalMember
 from resp_kv.shell.busy.signals import BusySignals
 from resp_kv.shell.cluster.announcing import announced_ip, seeds_of
@@ -105,15 +110,17 @@ class ClusterShell(Events):
         if self.unsynced.is_restored:      # it may have got further partitions since
             self.note_lost_disk()
         self.holdings = Holdings(self.environment.keeper)
+        document, promised = self.stored_document(), promised_version(self.directory)
+        me = self.own_member(self.client_port_under(document, promised))
         self.cluster_node = ClusterNode(
-            self.environment, self.own_member(), self.identity.generation, self.options(),
-            document=self.stored_document(), votes=votes, seeds=seeds_of(config),
+            self.environment, me, self.identity.generation, self.options(),
+            document=document, votes=votes, seeds=seeds_of(config),
             founding=Settings(config.get("cluster-partitions"), config.get("replication-factor"), True,
                               numbers_of(config.get("cluster-whole-databases"),
                                          config.get("cluster-partitions")),
-                              max(OLDEST, config.get("cluster-version") or NEWEST)),
+                              founding_version(config.get)),
             gossip=GossipOptions(period_ms=period_of(config.get("cluster-node-timeout"))), events=self,
-            promised=promised_version(self.directory), is_suspect=self.unsynced.is_suspect,
+            promised=promised, is_suspect=self.unsynced.is_suspect,
             lease_limit=read_file(self.path_of(LEASE_LIMIT_FILE)),
             clock_step=read_file(self.path_of(CLOCK_STEP_FILE)))
         self.driver.timekeeper = self.cluster_node.timekeeper
@@ -210,7 +217,7 @@ class ClusterShell(Events):
                     for host, port in self.membership.founding.others if (host, port) in complaints]
         return "; ".join([self.cluster_node.status(), *refusals[:1]])
 
-    def own_member(self):
+    def own_member(self, cluster_client_port):
         """This node as it tells the others of itself."""
         get = self.config.get
         ip, port, bus_port = self.node.announce
@@ -218,7 +225,24 @@ class ClusterShell(Events):
         return Member(
             self.identity.node_id, ip, port, bus_port, get("cluster-announce-hostname"),
             get("node-server") or ip, get("node-dc"), get("node-rack"), float(get("node-weight")),
-            self.identity.disk, self.node.announced_cluster_port)
+            self.identity.disk, cluster_client_port)
+
+    def client_port_under(self, document, promised):
+        """Return the port for cluster clients to announce. A version counts as soon as it is promised, so
+        that the others know the port when that version begins."""
+        get = self.config.get
+        version = founding_version(get) if document is None else max(document.cluster_version, promised)
+        return announced_cluster_client_port(get, version)
+
+    def announce_client_port(self):
+        port = self.client_port_under(self.cluster_node.document, self.cluster_node.upgrade.promised)
+        if port != self.membership.me.cluster_client_port:
+            self.membership.announce(self.membership.me._replace(cluster_client_port=port))
+            self.membership.spread_place()
+
+    def announce_address(self):
+        self.membership.announce(self.own_member(self.membership.me.cluster_client_port))
+        self.announce_client_port()
 
     def stored_document(self):
         text = read_file(self.path_of(DOCUMENT_FILE))
@@ -326,6 +350,7 @@ class ClusterShell(Events):
 
     def on_promise(self):
         self.loop.call_soon(self.environment.as_turn, self.peers.close_older)
+        self.loop.call_soon(self.environment.as_turn, self.announce_client_port)
 
     def on_unprepared(self):
         self.founder.prepare()
@@ -599,8 +624,7 @@ class ClusterShell(Events):
             self.config.subscribe(name, lambda _: self.use_config())
         self.config.subscribe("cluster-node-timeout", lambda ms: self.membership.use_period(period_of(ms)))
         for name in ("ip", "hostname", "port", "client-port", "bus-port"):
-            self.config.subscribe(f"cluster-announce-{name}",
-                                  lambda _: self.membership.announce(self.own_member()))
+            self.config.subscribe(f"cluster-announce-{name}", lambda _: self.announce_address())
 
     def use_config(self):
         self.cluster_node.use_options(self.options())

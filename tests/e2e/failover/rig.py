@@ -115,8 +115,8 @@ class FailoverCluster(SentinelCluster):
         return next(number for number, node in enumerate(self.nodes) if mark in node.log)
 
     def slots(self, asked):
-        """Return the map of slots. The name of the library keeps other connections from being taken for
-        those of a cluster client."""
+        """Return the map of slots. The name of the library keeps it apart from the maps of cluster
+        clients."""
         with self[asked].client(driver_info=redis.DriverInfo("map")) as client:
             return None if self.is_whole else client.execute_command("CLUSTER SLOTS")
 

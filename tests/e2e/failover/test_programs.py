@@ -51,9 +51,10 @@ def test_redis_benchmark_as_a_cluster_client_counts_exactly(cluster, redis_bench
 def test_redis_py_as_a_cluster_client_repeats_only_what_it_sent_to_the_failed_node(cluster, fault):
     """It sends each command to the master of its key, and again to the next master if it gets no reply."""
     name, steps = new_name(), ("INCR", "RPUSH", "HINCRBY", "EVAL", "MGET")
-    ports = [node.port for node in cluster.nodes]
-    clients = [redis.RedisCluster(cluster[0].host, ports[0], socket_timeout=3, socket_connect_timeout=3,
-                                  retry=Retry(ConstantBackoff(0.1), 100)) for _ in range(15)]
+    ports = [node.cluster_client_port for node in cluster.nodes]
+    clients = [redis.RedisCluster(cluster[0].host, cluster[0].port, socket_timeout=3,
+                                  socket_connect_timeout=3, retry=Retry(ConstantBackoff(0.1), 100))
+               for _ in range(15)]
     masters = [ports.index(client.get_node_from_key(f"{name}:{number}").port)
                for number, client in enumerate(clients)]
     victim = masters[0]

@@ -33,7 +33,7 @@ def config_of(text):
     (CLUSTER + "cluster-standalone yes; cluster-client-port 1; cluster-shared-users yes",
      "cluster-client-port"),
     (CLUSTER + "cluster-autosave-users yes", "cluster-autosave-users"),
-    (CLUSTER + "cluster-announce-client-port 1", "cluster-announce-client-port"),
+    (CLUSTER + "cluster-announce-client-port 1; cluster-client-tls no", "cluster-client-tls"),
     (CLUSTER + "sloppy-quorum no; sloppy-whole-databases yes", "sloppy-whole-databases"),
     ("tls-cert-file a; tls-key-file-pass b", "tls-cert-file tls-key-file-pass"),
     (TLS + "tls-auth-clients no; tls-client-cert-file c", "tls-client-cert-file"),

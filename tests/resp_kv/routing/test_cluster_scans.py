@@ -3,11 +3,11 @@
 import pytest
 
 from cluster.placement.keys import slot_of
+from resp_kv.config.sentinel import TOOL_NAME
 from resp_kv.messages.channels import PATTERN, PLAIN, SHARD
 from resp_kv.resp.encoding import encoded_commands
-from resp_kv.routing.scan import client_kind
+from resp_kv.routing.scan import map_readers
 from resp_kv.routing.scan.all_nodes import SCAN_REQUEST
-from resp_kv.routing.scan.client_kind import GRACE_MS
 from resp_kv.shell.storage import store
 from tests.resp_kv.mapped import Mapped
 from tests.resp_kv.replicated import parsed
@@ -18,7 +18,7 @@ NAMES = sorted(b"key:%d" % number for number in range(60))
 @pytest.fixture
 def nodes(tmp_path):
     """Four nodes, each the master of one partition and without a copy of another."""
-    made = Mapped(tmp_path, with_port=())
+    made = Mapped(tmp_path)
     made.clients[0].pipeline(*[f"SET {name.decode()} v" for name in NAMES])
     yield made
     made.close()
@@ -60,48 +60,48 @@ def test_randomkey_finds_the_only_key(nodes):
     assert [client.run("RANDOMKEY") for client in nodes.clients] == [b"a"] * 4
 
 
-def test_a_cluster_client_is_known_at_nodes_that_it_never_asked_for_the_map(nodes, caplog):
-    read_map(nodes.new_client(0))
+@pytest.mark.parametrize("subcommand", ["SLOTS", "SHARDS", "NODES"])
+def test_the_ordinary_port_shows_all_keys_whoever_has_read_the_map(nodes, subcommand):
+    reader = nodes.clients[0]
+    reader.run("CLUSTER", subcommand)
+    assert sizes(nodes) == [60] * 4
+    assert scanned([reader]) == sorted(reader.run("KEYS", "*")) == NAMES
+    assert reader.pipeline("MULTI", "DBSIZE", "EXEC")[-1] == [60]
+
+
+@pytest.mark.parametrize("mode", ["auto", "all"])
+def test_a_tool_asks_for_the_share_by_reading_the_map(nodes, mode):
+    for client in nodes.clients:
+        client.pipeline(f"CONFIG SET cluster-scan {mode}", f"CLIENT SETNAME {TOOL_NAME}")
+    assert sizes(nodes) == [60] * 4
+    for client in nodes.clients:
+        read_map(client)
     assert sum(sizes(nodes)) == 60
     assert sorted(name for client in nodes.clients for name in scanned([client])) == NAMES
-    assert caplog.text.count("only this node's share") == 4             # once each
-    nodes.clients[0].connection.addr = "10.0.0.9:1"
-    nodes.clients[1].run("CLIENT", "SETINFO", "LIB-NAME", "another")
-    assert sizes(nodes)[:2] == [60, 60]
 
 
-@pytest.mark.parametrize("mode, before, after", [("auto", 2, 1), ("all", 2, 2), ("share", 1, 1)])
-def test_pubsub_tells_a_cluster_client_of_one_node(nodes, mode, before, after):
+@pytest.mark.parametrize("mode, ordinary, at_master", [("auto", 2, 1), ("all", 2, 2), ("share", 1, 1)])
+def test_pubsub_tells_a_cluster_client_of_one_node(nodes, mode, ordinary, at_master):
     client = nodes.clients[1]
     client.run("CONFIG", "SET", "cluster-scan", mode)
     nodes.new_client(1).pipeline("SUBSCRIBE a", "SSUBSCRIBE a", "PSUBSCRIBE a*")
     nodes[1].rig.node.channels.elsewhere.heard(
         2, [(kind, name, 1, 0) for kind in (PLAIN, SHARD) for name in (b"a", b"b")] + [(PATTERN, b"*", 1, 0)])
 
-    def counts():
+    def counts(client):
         plain, shard, patterns, *names = client.pipeline(*[f"PUBSUB {words}" for words in (
             "NUMSUB a", "SHARDNUMSUB a", "NUMPAT", "CHANNELS", "SHARDCHANNELS")])
         return {plain[1], shard[1], patterns, *map(len, names)}
 
-    assert counts() == {before}
-    read_map(nodes.new_client(0))
-    assert counts() == {after}
-    client.run("SELECT", 1)
-    assert counts() == {2}
-
-
-def test_it_is_forgotten_when_its_connections_are_gone(nodes):
-    nodes.pass_ms(1)
-    read_map(reader := nodes.new_client(0))
-    nodes.pass_ms(GRACE_MS + 1)
-    nodes.new_client(0)
-    assert sum(sizes(nodes)) == 60
-    del nodes[0].rig.node.clients[reader.connection.id]
-    assert sizes(nodes) == [60] * 4
+    read_map(client)
+    master = nodes.cluster_client(1)
+    assert (counts(client), counts(master)) == ({ordinary}, {at_master})
+    master.run("SELECT", 1)
+    assert counts(master) == {2}
 
 
 def test_only_so_many_are_remembered(nodes, monkeypatch):
-    monkeypatch.setattr(client_kind, "ORIGINS_MAX", 2)
+    monkeypatch.setattr(map_readers, "ORIGINS_MAX", 2)
     for number in range(50):
         reader = nodes.new_client(0)
         reader.connection.addr = f"10.0.0.{number}:1"
@@ -113,16 +113,7 @@ def test_only_so_many_are_remembered(nodes, monkeypatch):
 
 def test_a_scan_goes_on_as_it_began(nodes):
     cursor, first = nodes.clients[0].run("SCAN", "0")
-    read_map(nodes.clients[1])
-    assert sorted(first + nodes.clients[1].run("SCAN", cursor, "COUNT", "1000")[1]) == NAMES
-
-
-def test_the_directive_ends_the_guessing(nodes):
-    client = nodes.clients[0]
-    _, share = client.pipeline("CONFIG SET cluster-scan share", "DBSIZE")
-    read_map(reader := nodes.new_client(0))
-    assert client.pipeline("CONFIG SET cluster-scan all", "DBSIZE") == [b"OK", 60]
-    assert reader.run("DBSIZE") == share < 60
+    assert sorted(first + nodes.cluster_client(1).run("SCAN", cursor, "COUNT", "1000")[1]) == NAMES
 
 
 @pytest.mark.parametrize("mode", ["auto", "all"])
@@ -141,13 +132,14 @@ def test_another_replica_walks_for_a_node_that_dies(nodes, mode):
     assert str(client.run("KEYS", "*")).startswith("CLUSTERDOWN")
 
 
-def test_a_frozen_node_is_not_asked_for_long_what_kind_of_client_it_is(nodes):
-    client = nodes.clients[0]
+def test_a_frozen_node_is_not_asked_for_long_which_maps_it_has_told(nodes):
+    client = nodes.cluster_client(0)
+    share = client.run("DBSIZE")
     nodes.holding.update((other, 1) for other in (0, 2, 3))
     assert client.send("DBSIZE") == b""
     for _ in range(20):
         nodes.pass_ms(50)
-    assert parsed(client.output()) == [60]
+    assert parsed(client.output()) == [share]
 
 
 @pytest.mark.parametrize("question", [

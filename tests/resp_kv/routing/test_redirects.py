@@ -1,4 +1,4 @@
-"""MOVED and READONLY: on cluster-client-port, on the ordinary port, and where a node has to guess."""
+"""MOVED and READONLY: on cluster-client-port and on the ordinary port."""
 
 from itertools import islice
 
@@ -6,12 +6,11 @@ import pytest
 
 from cluster.placement.databases import numbers_of
 from resp_kv.routing.redirect_order import QUIET_MS, SLOT_MS
-from resp_kv.routing.redirects import IGNORED_MS, MOVED_SLOTS_MAX
-from tests.resp_kv.mapped import Mapped, guessing, moved, nodes
+from tests.resp_kv.mapped import moved, nodes
 from tests.resp_kv.replicated import parsed
 from tests.resp_kv.rig import encode
 
-__all__ = ["guessing", "nodes"]
+__all__ = ["nodes"]
 COMMANDS = ["GET K", "SET K 1", "SET K 1 NX", "SETEX K 10 1", "INCR K", "STRLEN K", "HGET K f", "HGETALL K",
             "DEL K", "MGET K K", "EXISTS K", "MSET K 1", "RENAME K K", "OBJECT ENCODING K", "BLPOP K 1",
             "XREAD STREAMS K 0", "EVAL return 1 K", "EVAL_RO return 1 K", "WATCH K", "KV.GET K",
@@ -33,17 +32,13 @@ def follow_the_map(nodes, client, partition):
 
 # -- the two ports --------------------------------------------------------------------------------
 
-def test_the_map_names_the_cluster_port_of_the_nodes_that_have_one(tmp_path):
-    nodes = Mapped(tmp_path, with_port=(0, 2))
-    ports = [12000, 7001, 12002, 7003]
+def test_the_map_names_the_cluster_ports(nodes):
+    ports = [12000, 12001, 12002, 12003]
     for client in *nodes.clients, nodes.cluster_client(0):
         assert [row[2][1] for row in client.run("CLUSTER", "SLOTS")] == ports
         assert [shard[3][0][3] for shard in client.run("CLUSTER", "SHARDS")] == ports
         lines = client.run("CLUSTER", "NODES").decode().splitlines()
         assert [int(line.partition("@")[0].rpartition(":")[2]) for line in lines] == ports
-    assert texts(nodes.cluster_client(0), *[f"GET {nodes.key_of(number)}" for number in (1, 2)]) == [
-        moved(nodes.key_of(1), 7001), moved(nodes.key_of(2), 12002)]
-    nodes.close()
 
 
 @pytest.mark.parametrize("greeting", ["PING", "READONLY", "ASKING"])
@@ -79,7 +74,7 @@ def test_a_blocked_client_is_served_after_its_slot_has_moved(nodes):
     assert client.output().endswith(b"job\r\n")
 
 
-def test_the_ordinary_port_never_guesses_beside_a_cluster_port(nodes):
+def test_the_ordinary_port_serves_a_client_with_an_old_map(nodes):
     nodes.take_for_down(0)
     client = nodes.new_client(1)
     follow_the_map(nodes, client, 0)
@@ -177,59 +172,6 @@ def test_readonly_does_not_overtake_a_redirected_write(nodes):
     client, key = nodes.clients[0], nodes.key_of(3)
     nodes.use_mode("yes")
     assert texts(client, "READONLY", f"SET {key} 1", f"GET {key}")[1:] == [moved(key, 12003)] * 2
-
-
-# -- the guess ------------------------------------------------------------------------------------
-
-def test_the_guess_redirects_all_commands_of_a_slot_or_none(guessing):
-    guessing.take_for_down(0)
-    client = guessing.cluster_client(1)
-    follow_the_map(guessing, client, 0)
-    guessing.take_for_up(0)
-    keys = list(islice(guessing.keys_of(0), 20))
-    expected = [moved(key, 7000) for key in keys[:MOVED_SLOTS_MAX]] + ["b'OK'"] * (20 - MOVED_SLOTS_MAX)
-    for number in range(20):
-        assert texts(client, *[f"SET {key} {number % 2}" for key in keys]) == expected
-        guessing.pass_ms(SLOT_MS // 10)
-    client.run("CLUSTER", "SLOTS")
-    assert texts(client, f"GET {keys[0]}") == expected[:1]
-    guessing.pass_ms(IGNORED_MS)
-    assert client.run("GET", keys[0]) == b"1"              # it does not follow MOVED
-
-
-def test_only_a_connection_that_goes_by_an_old_map_is_redirected(guessing):
-    guessing.take_for_down(0)
-    follower, plain, curious = [guessing.new_client(1) for _ in range(3)]
-    curious.run("CLUSTER", "SLOTS")
-    follower.run("READONLY")
-    follow_the_map(guessing, follower, 0)
-    for number in range(40):
-        assert plain.run("SET", number, "1") == b"OK"
-    guessing.take_for_up(0)
-    key = guessing.key_of(0)
-    assert texts(follower, f"GET {key}") == [moved(key, 7000)]
-    assert plain.run("GET", key) == curious.run("GET", key) == b"1"
-
-
-def test_masters_that_change_while_a_connection_is_watched(guessing):
-    guessing.take_for_down(0)
-    late, informed = guessing.new_client(1), guessing.new_client(1)
-    guessing.take_for_up(0)
-    replies = [str(late.run("SET", key, "1")) for key in islice(guessing.keys_of(0), 60)]
-    assert sum(reply.startswith("MOVED ") for reply in replies) == MOVED_SLOTS_MAX
-    assert informed.run("SET", guessing.key_of(2), "1") == b"OK"
-    follow_the_map(guessing, informed, 1)
-    guessing.take_for_down(1)
-    assert texts(informed, f"GET {guessing.key_of(1)}") == [moved(guessing.key_of(1), 7002)]
-
-
-def test_the_only_master_takes_a_connection_that_reads_the_map_at_its_word(guessing):
-    for number in 0, 1, 3:
-        guessing.take_for_down(number)
-    follower, plain, key = guessing.new_client(2), guessing.new_client(2), guessing.key_of(0)
-    follower.run("CLUSTER", "SLOTS")
-    guessing.take_for_up(0)
-    assert texts(follower, f"GET {key}") == [moved(key, 7000)] and plain.run("GET", key) is None
 
 
 # -- READONLY -------------------------------------------------------------------------------------

@@ -9,9 +9,9 @@ from tests.resp_kv.mapped import NODES, Mapped
 NAMES = sorted(b"key:%d" % number for number in range(60))
 
 
-@pytest.fixture(params=[range(NODES), ()], ids=["with a cluster port", "guessing"])
-def nodes(request, tmp_path):
-    made = Mapped(tmp_path, with_port=request.param)
+@pytest.fixture
+def nodes(tmp_path):
+    made = Mapped(tmp_path)
     made.clients[0].pipeline(*[f"SET {name.decode()} v" for name in NAMES])
     yield made
     made.close()

@@ -2,11 +2,11 @@
 
 import pytest
 
-from resp_kv.routing.scan.client_kind import GRACE_MS, decoded_readings
-from tests.resp_kv.mapped import Mapped, guessing, nodes
+from resp_kv.routing.scan.map_readers import GRACE_MS, decoded_readings
+from tests.resp_kv.mapped import nodes
 from tests.resp_kv.routing.test_cluster_scans import NAMES, scanned
 
-__all__ = ["guessing", "nodes"]
+__all__ = ["nodes"]
 
 
 class Program:
@@ -55,12 +55,10 @@ def program_without(nodes, *absent):
     return program
 
 
-def test_the_ordinary_port_shows_all_keys_unless_the_connection_has_read_the_map(nodes):
+def test_the_ordinary_port_shows_all_keys_beside_a_cluster_client(nodes):
     fill(nodes)
-    program, plain = Program(nodes), nodes.new_client(3)
-    plain.connection.addr = program.seed.connection.addr
-    assert program.lists_each_key_once() and scanned([plain]) == NAMES
-    assert program.seed.run("DBSIZE") == program.clients[3].run("DBSIZE") < plain.run("DBSIZE")
+    program = Program(nodes)
+    assert program.lists_each_key_once() and scanned([program.seed]) == NAMES
 
 
 def test_the_directive_holds_on_both_ports(nodes):
@@ -75,16 +73,13 @@ def test_the_directive_holds_on_both_ports(nodes):
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("absent", [[0], [0, 1], [0, 2]], ids=str)
-@pytest.mark.parametrize("with_port", [(0, 1, 2, 3), (1, 3), ()], ids=["port", "mixed", "guess"])
-def test_a_program_that_only_scans_lists_the_keys_of_nodes_that_have_returned(tmp_path, with_port, absent):
-    nodes = Mapped(tmp_path, with_port)
+def test_a_program_that_only_scans_lists_the_keys_of_nodes_that_have_returned(nodes, absent):
     program = program_without(nodes, *absent)
     assert program.lists_each_key_once()
     nodes.pass_ms(GRACE_MS + 1)
     program.reconnect()
     assert program.lists_each_key_once()
     assert Program(nodes, "10.1.0.2").lists_each_key_once() and program.lists_each_key_once()
-    nodes.close()
 
 
 def test_an_old_and_a_new_program_on_one_host(nodes):
@@ -100,28 +95,25 @@ def test_an_old_and_a_new_program_on_one_host(nodes):
     assert new.lists_each_key_once()
 
 
-@pytest.mark.parametrize("with_port", [(0, 1, 2, 3), ()], ids=["port", "guess"])
-def test_a_program_that_starts_beside_one_with_the_old_map_lists_each_key_once(tmp_path, with_port):
-    nodes = Mapped(tmp_path, with_port)
+def test_a_program_that_starts_beside_one_with_the_old_map_lists_each_key_once(nodes):
     old = program_without(nodes, 0)
     nodes.pass_ms(200)
     assert Program(nodes).lists_each_key_once() and old.scan() == old.keys() == NAMES
-    assert not with_port or old.size() == len(NAMES)
-    nodes.close()
+    assert old.size() == len(NAMES)
 
 
-def test_the_old_map_of_a_connection_that_has_read_the_new_one_is_forgotten(guessing):
-    program = program_without(guessing, 0)
+def test_the_old_map_of_a_connection_that_has_read_the_new_one_is_forgotten(nodes):
+    program = program_without(nodes, 0)
     program.read_map(program.seed)
     assert program.lists_each_key_once()
 
 
-def test_a_second_reader_keeps_the_old_map_alive(guessing):
-    fill(guessing)
-    guessing.take_for_down(0)
-    one, other = Program(guessing), Program(guessing)
-    guessing.pass_ms(1)
-    guessing.take_for_up(0)
+def test_a_second_reader_keeps_the_old_map_alive(nodes):
+    fill(nodes)
+    nodes.take_for_down(0)
+    one, other = Program(nodes), Program(nodes)
+    nodes.pass_ms(1)
+    nodes.take_for_up(0)
     one.read_map(one.seed)
     assert other.scan() == other.keys() == NAMES
 
@@ -164,18 +156,6 @@ def test_moved_counts_as_learning_of_the_node(nodes):
     assert str(program.clients[1].run("GET", nodes.key_of(0))).startswith("MOVED")
     program.clients[0] = nodes.cluster_client(0)
     assert program.lists_each_key_once()
-
-
-def test_the_guess_lists_keys_twice_while_a_program_with_the_old_map_runs(guessing):
-    old = program_without(guessing, 0)
-    guessing.pass_ms(GRACE_MS + 1)
-    new = Program(guessing)
-    old.clients[1].run("GET", guessing.key_of(1))
-    assert old.scan() == old.keys() == NAMES
-    assert set(new.scan()) == set(NAMES) and new.size() == len(NAMES)
-    for client in old.seed, old.clients[3]:
-        del guessing[3].rig.node.clients[client.connection.id]
-    assert new.lists_each_key_once()
 
 
 @pytest.mark.parametrize("is_forgotten", [False, True])

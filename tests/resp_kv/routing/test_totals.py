@@ -6,7 +6,7 @@ from itertools import permutations
 import pytest
 
 from resp_kv.member.returns import RETURN_MS_MAX
-from resp_kv.routing.scan.client_kind import GRACE_MS
+from resp_kv.routing.scan.map_readers import GRACE_MS
 from resp_kv.routing.scan.totals import UNSEEN_MS, Report, joined_reports
 from tests.resp_kv.restarting import Restarting
 from tests.resp_kv.routing.test_cluster_scans import NAMES, scanned
@@ -97,17 +97,6 @@ def connected(nodes, *numbers):
 def read_map_and_disconnect(nodes, number):
     connected(nodes, number)[0].run("CLUSTER", "SLOTS")
     nodes[number].rig.node.clients.clear()
-
-
-def test_a_plain_client_sees_all_keys_once_the_cluster_client_of_its_origin_has_ended(tmp_path):
-    with closing(Restarting(tmp_path, with_port=())) as nodes:
-        fill(nodes)
-        nodes.fail(0)
-        read_map_and_disconnect(nodes, 3)
-        nodes.restart(0)
-        nodes.pass_ms(RETURN_MS_MAX)
-        for client in connected(nodes, 0, 1):
-            assert (sorted(client.run("KEYS", "*")), client.run("DBSIZE")) == (NAMES, len(NAMES))
 
 
 def test_programs_that_have_ended_during_a_rolling_restart_make_no_key_count_twice(nodes):

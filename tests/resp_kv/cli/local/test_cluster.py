@@ -292,11 +292,12 @@ def test_a_port_of_another_program(cluster, offset, what):
 
 
 @pytest.mark.long
-def test_a_node_starts_without_a_port_for_cluster_clients_if_that_is_taken(cluster):
+def test_a_node_takes_the_default_port_for_cluster_clients_if_the_usual_one_is_taken(cluster):
     with socket.create_server(("127.0.0.1", cluster.port + 5001)):
         ended(cluster.up(), signal.SIGTERM)
-    assert ["--cluster-client-port" in (cluster.folder / f"node-{number}" / "arguments.json").read_text()
-            for number in (1, 2)] == [True, False]
+    for number, port in (1, cluster.port + 5000), (2, cluster.port + 1001):
+        arguments = (cluster.folder / f"node-{number}" / "arguments.json").read_text()
+        assert f'"--cluster-client-port", "{port}"' in arguments
 
 
 @pytest.mark.long

@@ -158,7 +158,7 @@ def test_sentinel_ports_are_remembered(tmp_path, wish, ports):
 @pytest.mark.parametrize("wish, ports", [
     (Wish(), [12001, 12002]), (Wish(standalone=True), [0, 0]),
     (Wish(settings=("cluster-client-port 7379",)), [7379, 7380]),
-    (Wish(settings=("cluster-client-port 0",)), [0, 0])])
+    (Wish(settings=("cluster-client-port 0",)), [12001, 12002])])
 def test_ports_for_cluster_clients(tmp_path, wish, ports):
     assert list(map(settle(tmp_path, wish).cluster_client_port, (1, 2))) == ports
 

@@ -5,7 +5,6 @@ import pytest
 from resp_kv.cli.running.access import of_access
 from resp_kv.cli.running.doctor import (
     SAME_EVERYWHERE,
-    for_cluster_clients,
     of_nodes,
     of_this_machine,
 )
@@ -36,16 +35,6 @@ def test_a_machine(tmp_path):
     swapping = SWAPS + "/dev/sdb partition 1 0 -2\n"
     assert "vm.swappiness is 60" in machine(tmp_path, swaps=swapping)[0]
     assert machine(tmp_path, swappiness="1", swaps=swapping) == []
-
-
-def test_the_port_for_cluster_clients_is_recommended_where_they_can_connect():
-    nodes = [node(f"10.0.0.{number}:1", cluster_enabled=enabled, cluster_standalone=standalone,
-                  cluster_client_port=port)
-             for number, (enabled, standalone, port) in enumerate([
-                 ("yes", "no", "0"), ("yes", "no", "7379"), ("yes", "yes", "0"), ("no", "no", "0")])]
-    [recommendation] = for_cluster_clients(nodes)
-    assert recommendation.startswith("set cluster-client-port on 10.0.0.0:1, and")
-    assert list(for_cluster_clients(nodes[1:])) == []
 
 
 def test_another_system_has_no_such_files(tmp_path):

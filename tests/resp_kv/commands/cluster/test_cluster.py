@@ -35,38 +35,40 @@ def test_info_and_hello_say_so(cluster):
 
 
 def test_nodes(cluster):
-    line = ID + b" 10.1.2.3:7000@17000 myself,master - 0 0 1 connected 0-16383\n"
+    line = ID + b" 10.1.2.3:8000@17000 myself,master - 0 0 1 connected 0-16383\n"
     assert cluster.run("CLUSTER", "NODES") == line
     cluster.run("HELLO", "3")
     assert cluster.send("CLUSTER", "NODES") == b"=%d\r\ntxt:%s\r\n" % (len(line) + 4, line)
 
 
 def test_slots(cluster):
-    assert cluster.run("CLUSTER", "SLOTS") == [[0, 16383, [b"10.1.2.3", 7000, ID, []]]]
+    assert cluster.run("CLUSTER", "SLOTS") == [[0, 16383, [b"10.1.2.3", 8000, ID, []]]]
     cluster.run("HELLO", "3")
-    assert cluster.run("CLUSTER", "SLOTS") == [[0, 16383, [b"10.1.2.3", 7000, ID, {}]]]
+    assert cluster.run("CLUSTER", "SLOTS") == [[0, 16383, [b"10.1.2.3", 8000, ID, {}]]]
 
 
 def test_shards(cluster):
     cluster.run("HELLO", "3")
     assert cluster.run("CLUSTER", "SHARDS") == [{
         b"slots": [0, 16383],
-        b"nodes": [{b"id": ID, b"port": 7000, b"ip": b"10.1.2.3", b"endpoint": b"10.1.2.3",
+        b"nodes": [{b"id": ID, b"port": 8000, b"ip": b"10.1.2.3", b"endpoint": b"10.1.2.3",
                     b"role": b"master", b"replication-offset": 0, b"health": b"online"}]}]
 
 
 def test_the_configuration_may_announce_another_address(cluster):
     run_all(cluster, "CONFIG SET cluster-announce-ip 5.6.7.8 cluster-announce-port 9000",
             "CONFIG SET cluster-announce-bus-port 9001 cluster-announce-hostname kv.example")
-    assert cluster.run("CLUSTER", "NODES").split()[1] == b"5.6.7.8:9000@9001,kv.example"
+    assert "cluster-announce-client-port" in str(cluster.run("CLUSTER", "SLOTS"))
+    cluster.run("CONFIG", "SET", "cluster-announce-client-port", "9002")
+    assert cluster.run("CLUSTER", "NODES").split()[1] == b"5.6.7.8:9002@9001,kv.example"
     assert cluster.run("CLUSTER", "SLOTS")[0][2] == [
-        b"5.6.7.8", 9000, ID, [b"hostname", b"kv.example"]]
+        b"5.6.7.8", 9002, ID, [b"hostname", b"kv.example"]]
     cluster.run("CONFIG", "SET", "cluster-preferred-endpoint-type", "hostname")
     assert cluster.run("CLUSTER", "SLOTS")[0][2] == [
-        b"kv.example", 9000, ID, [b"ip", b"5.6.7.8"]]
+        b"kv.example", 9002, ID, [b"ip", b"5.6.7.8"]]
     cluster.run("CONFIG", "SET", "cluster-preferred-endpoint-type", "unknown-endpoint")
     assert cluster.run("CLUSTER", "SLOTS")[0][2] == [
-        None, 9000, ID, [b"ip", b"5.6.7.8", b"hostname", b"kv.example"]]
+        None, 9002, ID, [b"ip", b"5.6.7.8", b"hostname", b"kv.example"]]
 
 
 def test_addresses_of_ipv6_and_unix_sockets(cluster):

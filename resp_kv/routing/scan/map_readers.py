@@ -2,12 +2,10 @@
 
 A cluster client reads the map over one connection to one node, and then works over other connections. So a
 node remembers the *origin* of each client that reads the map, which is its host and the name of its library,
-and the masters that it was told. That serves two purposes:
+and the masters that it was told. That shows whether a cluster client may not know of a master (shares.py).
 
-- Without cluster-client-port, it is how a cluster client is told from a plain one. The program counts as
-  running for GRACE_MS, and then while a connection from that time stays open.
-- It shows whether a cluster client may not know of a master (shares.py). A map is forgotten once all
-  connections that were told it have been told another.
+A program counts as running for GRACE_MS, and then while a connection from that time stays open. A map is
+forgotten once all connections that were told it have been told another.
 """
 
 import json

@@ -82,6 +82,7 @@ class Completeness:
         self.catch_ups: deque[CatchUp] = deque()       # the first one runs
         self.stamp, self.saved_hlc, self.fetches = 0, -1, 0
         self.damaged_fetches = 0           # that a damaged replica has refused
+        self.waited_for = -1               # the member that has delayed the verdict which is being given
 
     @property
     def holdings(self) -> Holdings:
@@ -123,18 +124,23 @@ class Completeness:
         must, it waits a while for replicas that are mending damage."""
         damaged_fetches = self.damaged_fetches
 
+        def tell(inquiry: Inquiry, is_complete: bool) -> None:
+            self.waited_for = inquiry.latest
+            then(is_complete)
+            self.waited_for = -1
+
         def inquired(inquiry: Inquiry) -> None:
             finding = self.conclude(inquiry)
             lacking = partitions & ~finding.complete
             if not lacking:
-                then(True)
+                tell(inquiry, True)
             elif not must_serve and lacking & (finding.owed | ~inquiry.certain | self.stale_among(lacking)):
-                then(False)
+                tell(inquiry, False)
             else:
-                self.fetch(finding, lacking & inquiry.certain, partial(fetched, lacking, inquiry.certain))
+                self.fetch(finding, lacking & inquiry.certain, partial(fetched, inquiry, lacking))
 
-        def fetched(lacking: int, certain: int, complete: int) -> None:
-            has_failed = must_serve and lacking & certain & ~complete
+        def fetched(inquiry: Inquiry, lacking: int, complete: int) -> None:
+            has_failed = must_serve and lacking & inquiry.certain & ~complete
             if has_failed and self.damaged_fetches > damaged_fetches and (
                     waited_ms < 2 * self.coordinator.defaults.write_timeout_ms):
                 self.env.call_later(MENDING_MS, partial(
@@ -142,7 +148,7 @@ class Completeness:
             elif has_failed and tries > 1:
                 self.confirm(partitions, must_serve, then, tries - 1, waited_ms)
             else:
-                then(complete == lacking)
+                tell(inquiry, complete == lacking)
 
         if self.is_evident(partitions):
             then(True)

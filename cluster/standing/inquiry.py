@@ -131,6 +131,12 @@ class Inquiry:
     def absent(self) -> list[int]:
         return [member for member in self.holdings.members if member not in self.answers]
 
+    @property
+    def latest(self) -> int:
+        """The other member for which it has waited to its end, or -1 if that is not a single one."""
+        late = [member for member in self.absent if member in self.asked_ms] or list(self.answers)[1:][-1:]
+        return late[0] if len(late) == 1 else -1
+
     def sources(self, plan: Any) -> int:
         """Return the positions of a partition's other replicas that have answered, and can be read."""
         return set_of(position for position, member in enumerate(plan.replicas[:plan.readable])

@@ -291,9 +291,17 @@ class ClusterScan:
         self.runs_here = True
 
     def end_step(self, member):
-        """Account for the time until a member was heard. While this node scans, it waits for nobody."""
+        """Account for the time until a member was heard. While this node scans, it waits for nobody. Each
+        replica asks the others before it scans, so a silent member is named for those that it holds up."""
         me = self.roster.me
-        self.pipeline.end_step(me if self.runs_here else -1 if member == me else member)
+        if self.runs_here:
+            member = me
+        elif member == me:
+            member = self.scans.coordinator.standings.completeness.waited_for
+        else:
+            member = next((other for other in self.awaited
+                           if other != me and self.roster.silent_for(other) >= WATCH_MS), member)
+        self.pipeline.end_step(member)
 
     def watch_later(self):
         if self.awaited and not self.is_watching and self.is_wanted():

@@ -21,3 +21,4 @@ NEWEST = 6                     # with which new clusters begin
 OVERLAPPED_SYNCS = 6           # entries and paired writes that are answered before a sync
 COPIES_ON_ONE_MACHINE = 6      # every copy on a sole machine, and `shared_ports` in documents
 CLIENT_PORT_BY_DEFAULT = 6     # members announce a cluster-client-port that no directive names
+SHARED_USERS = 6               # members without a record of users begin to share them, as founders do

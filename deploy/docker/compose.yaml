@@ -52,7 +52,7 @@ services:
       serve, "-", --dir, /data, --bind, 0.0.0.0,
       --cluster-enabled, "yes", --cluster-standalone, "yes",
       --cluster-seeds, "node-1:16379 node-2:16379 node-3:16379", --sentinel-port, "26379",
-      --sentinel-read-port, "8379", --cluster-shared-users, "yes"]
+      --sentinel-read-port, "8379"]
   node-2:
     <<: *node
     hostname: node-2

@@ -148,7 +148,6 @@ spec:
           --cluster-enabled, "yes",
           --cluster-seeds, "kv-0.kv:16379 kv-1.kv:16379 kv-2.kv:16379",
           --cluster-client-port, "7379",
-          --cluster-shared-users, "yes",         # a new pod takes the users and the password of the others
           --cluster-announce-ip, $(POD_IP), --cluster-announce-hostname, $(POD_NAME).kv,
           --node-rack, $(MACHINE),
           --node-server, $(MACHINE),

@@ -257,8 +257,8 @@ def local(
     dev: Annotated[
         bool | None,
         typer.Option("--dev/--no-dev", show_default=False,
-                     help="Unless --set says otherwise: a console on each node's port plus 7500, and shared "
-                          "users that save themselves. A later --set keeps the other directives.")
+                     help="Unless --set says otherwise: a console on each node's port plus 7500. A later "
+                          "--set keeps the other directives.")
     ] = None,
 ) -> None:
     """Run a whole cluster on this machine until Ctrl-C.

@@ -57,8 +57,8 @@ from resp_kv.config.needs import (
     NO_RDB_FILE,
     OWN_PORT,
     REDIRECTS,
+    SAVED_USERS,
     SENTINEL,
-    SHARED_USERS,
     SINGLE_NODE,
     SLOW_LOG,
     TCP,
@@ -424,13 +424,13 @@ cluster("cluster-standalone", YesNo(), "no",
         "and INFO, HELLO and CLUSTER answer as on a standalone Redis. Set it on each node, before the "
         "cluster is founded. The data of a single node that founds it is converted.", ours=True,
         needs=CLUSTER)
-cluster("cluster-shared-users", YesNo(), "no",
+cluster("cluster-shared-users", YesNo(), "yes",
         "All nodes share their users, requirepass and user-consistency, as they always do with "
-        "cluster-standalone or processes. An existing cluster begins once all nodes have this directive and "
-        "equal users, and then shares for good.", ours=True, needs=CLUSTER)
-cluster("cluster-autosave-users", YesNo(), "no",
-        "Save each change of shared users in the data folders at once, so that it outlasts a restart of all "
-        "nodes. Set it on each node.", ours=True, needs=SHARED_USERS)
+        "cluster-standalone or processes. A cluster with separate users begins at resp-kv cluster upgrade, "
+        "and then shares for good.", ours=True, needs=CLUSTER)
+cluster("cluster-autosave-users", YesNo(), "yes",
+        "Save each change of users in the data folder at once, so that it outlasts a restart. It applies to "
+        "shared users, and to those of a single node.", ours=True, needs=SAVED_USERS)
 cluster("node-dc", Label(), "dc1", "Data centre of this node.", ours=True, needs=CLUSTER)
 cluster("node-rack", Label(), "rack1",
         "Rack of this node; copies of a key go to different racks.", ours=True, needs=CLUSTER)

@@ -63,9 +63,9 @@ REDIRECTS = CLUSTER + need(lambda values: values["cluster-redirect"] == "yes", "
 WHOLE_FALLBACKS = (
     CLUSTER + need(lambda values: values["sloppy-quorum"] != "no", "sloppy-quorum is no")
     + need(lambda values: values["cluster-whole-databases"], "cluster-whole-databases is empty"))
-SHARED_USERS = CLUSTER + either(
+SAVED_USERS = either(
     need(lambda values: values["cluster-shared-users"], "cluster-shared-users is no"),
-    given("cluster-standalone"), given("shared-port"))
+    given("cluster-standalone"), given("shared-port"), SINGLE_NODE)
 OWN_PORT = need(lambda values: not values["shared-port"], "shared-port is set, which means one process")
 
 TCP = either(need(lambda values: values["port"], "port is 0, and tls-port is not set"),

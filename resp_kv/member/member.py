@@ -37,6 +37,7 @@ from resp_kv.member.relay import Relay
 from resp_kv.member.retirement import Retirement
 from resp_kv.member.returns import Returns
 from resp_kv.member.tls_ports import SharedTlsPorts
+from resp_kv.member.users.comparison import UserComparison
 from resp_kv.member.users.sharing import UserSharing
 from resp_kv.node.cluster_view import LiveView
 from resp_kv.node.node import Node
@@ -122,6 +123,7 @@ class LocalMember:
         self.register(Blocking(self.blocked))
         self.open_transactions = self.register(OpenTransactions(self))
         self.user_sharing = self.register(UserSharing(self))
+        self.user_comparison = self.register(UserComparison(self.user_sharing))
         self.eviction = self.register(SharedEviction(self))
 
     def register(self, protocol: Registered) -> Registered:
@@ -134,6 +136,13 @@ class LocalMember:
         if type(protocol).tick is not PeerProtocol.tick:
             self.ticked.append(protocol)
         return protocol
+
+    def unregister(self, protocol: PeerProtocol) -> None:
+        """Undo `register` for a protocol whose only messages are calls."""
+        for name in protocol.calls():
+            del self.calls.handlers[name]
+        self.protocols = [each for each in self.protocols if each is not protocol]
+        self.ticked = [each for each in self.ticked if each is not protocol]
 
     def others(self) -> list[int]:
         """Return the members beside this one."""

@@ -147,6 +147,9 @@ class OtherMembers(OtherNodes):
         """For the shell, whose `processes` begin to share their users among themselves."""
         return self.local_member.user_sharing
 
+    def share_equal_users(self, client: Any) -> Generator[int, None, None]:
+        return self.local_member.user_comparison.share_equal_users(client)
+
     def note_users_loaded(self, text: bytes) -> None:
         self.user_sharing.saved.sources.note_load(text)
 

@@ -141,7 +141,14 @@ class OtherNodes:
     def note_map_read(self, client: Any, *, is_program: bool) -> None:
         """It has read the list of masters; `is_program` if it may do so for other connections."""
 
-    # -- the operator's files of users, which a member follows before it shares them ---------
+    # -- users that are not shared, and the operator's files of them --------------------------
+
+    def share_equal_users(self, client: Any) -> Generator[int, None, None]:
+        """Begin to share the users, unless no node wants that. Raises CommandError if they differ."""
+        yield from ()
+
+    def note_users_changed(self) -> None:
+        """A command has changed users or requirepass."""
 
     def note_users_loaded(self, text: bytes) -> None:
         """ACL LOAD has applied this text to users that are not shared."""

@@ -31,6 +31,7 @@ from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.index import CommandIndex
 from resp_kv.config.addresses import cluster_client_port, plain_address, speaks_tls
 from resp_kv.documents import libraries as json_libraries
+from resp_kv.errors import CommandError
 from resp_kv.eviction.alone import LocalEviction
 from resp_kv.node.cluster_view import GONE
 from resp_kv.node.node import Node
@@ -80,6 +81,7 @@ from resp_kv.shell.storage.summaries import Summaries
 from resp_kv.shell.storage.walker import Walker
 from resp_kv.shell.tls import Tls
 from resp_kv.shell.undo_file import UndoFile
+from resp_kv.shell.users.changes import restore_users
 
 log = logging.getLogger("resp_kv.server")
 
@@ -159,6 +161,10 @@ class Server:
             raise CannotStart(f"cannot open the data in {self.directory}: {error}") from None
         if self.processes is not None:
             self.follow_processes()
+        try:
+            restore_users(self.node, self.directory)
+        except (CommandError, OSError) as error:
+            raise CannotStart(f"cannot restore the changes of users: {error}") from None
         self.old_dumps.find()
         self.listen()
         if self.cluster is not None:

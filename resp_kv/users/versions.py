@@ -69,8 +69,8 @@ class Baseline(NamedTuple):
     def rank(self) -> tuple[Any, ...]:
         """The baseline that was settled first wins. Among provisional ones, one that demands a password wins,
         and then the newest."""
-        is_open = {"on", "nopass"} <= set(self.values.get(DEFAULT_LOGIN, ()))
-        return self.settled_ms > 0, -self.settled_ms, not is_open, self.edited_ms, sorted(self.values.items())
+        is_closed = not is_open(self.values.get(DEFAULT_LOGIN, ()))
+        return self.settled_ms > 0, -self.settled_ms, is_closed, self.edited_ms, sorted(self.values.items())
 
 
 @dataclass(slots=True)
@@ -147,6 +147,10 @@ def merge_into(known: Entries, entries: Entries) -> Entries:
 def overlaid(values: Values, entries: Entries) -> Values:
     merged = values | {key: entry.rules for key, entry in entries.items()}
     return {key: rules for key, rules in merged.items() if rules}
+
+
+def is_open(login: Rules) -> bool:
+    return {"on", "nopass"} <= set(login)
 
 
 def differing(one: Values, other: Values) -> list[str]:

@@ -8,7 +8,7 @@ import redis
 from tests.e2e.server import eventually
 from tests.e2e.test_processes import new_pair, processes
 from tests.e2e.test_shared_users import ADMIN, ALL, USERS, Standalone, logins
-from tests.e2e.test_sharing_users import DIRECTIVE, Default, findings
+from tests.e2e.test_sharing_users import Default, findings
 
 pytestmark = pytest.mark.slow
 
@@ -34,7 +34,7 @@ def empty_files(admin):
 
 
 def test_the_cluster_keeps_its_users_and_the_old_file_revives_nobody(tmp_path, capsys):
-    with Default(tmp_path, DIRECTIVE, DEFAULT + USERS) as cluster:
+    with Default(tmp_path, "", DEFAULT + USERS) as cluster:
         path = cluster[2].folder / "acl"
         for text in "", "\ufeff# users\r\n \t\r\n":
             restart_with(cluster, 2, "acl", text)
@@ -155,7 +155,7 @@ def test_a_folder_that_does_not_record_its_files(tmp_path, conf, acl, name):
 def test_nothing_changes_at_a_first_start_or_without_sharing(tmp_path):
     with Standalone(tmp_path / "first", "", "", nodes=1).nodes[0] as node:
         assert node.client().acl_load() and logins(node) == OPEN and LOST not in node.log
-    with Default(tmp_path / "separate", "", DEFAULT + USERS, nodes=1) as cluster:
+    with Default(tmp_path / "separate", "cluster-shared-users no\n", DEFAULT + USERS, nodes=1) as cluster:
         (cluster[0].folder / "acl").write_text("")
         assert cluster[0].client(password="old").acl_load() and logins(cluster[0]) == OPEN
 

@@ -252,7 +252,7 @@ def test_troubleshoot(guide, three):
 def test_upgrading(guide, produce, tmp_path):
     installed = tmp_path / "installed"
     installed.symlink_to(checkout_of(BEFORE))
-    cluster = produce(*FEW_PARTITIONS, without=["cluster-shared-users yes"],
+    cluster = produce(*FEW_PARTITIONS,
                       program=["env", f"PYTHONPATH={installed}", sys.executable, "-P", "-m", "resp_kv"])
     cluster.client().set("kept", "1")
     guide.names["/backup/"] = "./"

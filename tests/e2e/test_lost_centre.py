@@ -4,7 +4,7 @@ from tests.e2e.cluster import Cluster, accepted
 from tests.e2e.server import eventually
 from tests.e2e.test_advice import QUICK, at, run, says, settle, topology
 
-OPTIONS = (*QUICK, "--replication-factor", "a:3,b:3", "--cluster-shared-users", "yes")
+OPTIONS = (*QUICK, "--replication-factor", "a:3,b:3")
 
 
 def succeed(*words):

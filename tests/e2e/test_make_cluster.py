@@ -1,4 +1,4 @@
-"""The defaults of `make cluster`, a console and lasting shared users, lie beneath the folder's settings."""
+"""`make cluster` keeps its users, and its console lies beneath the folder's settings."""
 
 import pytest
 import redis
@@ -41,7 +41,7 @@ def test_the_settings_of_a_folder_win_and_are_remembered(tmp_path):
     with LocalCluster(tmp_path, "--nodes", "1", "--set", "requirepass word", "--set", "cluster-partitions 16",
                       nodes=1) as plain:
         assert console_in(plain.runs[0].before) is None
-        assert plain.client(1, password="word").info("cluster")["shared_users"] == "no"
+        assert plain.client(1, password="word").info("cluster")["shared_users"] == "yes"
         cluster.port = plain.port
         assert console_in(until(cluster.start(), "nothing to start")) is None      # its node has none yet
         cluster.stop()

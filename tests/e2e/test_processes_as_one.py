@@ -108,7 +108,7 @@ def test_a_dead_process_does_not_fail_a_change(group):
 
 @pytest.mark.parametrize("sharing, has_aclfile", [
     ("yes", True), *long_cases(("yes", False), ("standalone", True))])
-def test_revoked_logins_stay_revoked_until_the_server_forgets_them(tmp_path, sharing, has_aclfile):
+def test_revoked_logins_stay_revoked_and_other_settings_end_with_the_server(tmp_path, sharing, has_aclfile):
     users = [BOB, "user eve on >pw +@all"]
     (tmp_path / "users.acl").write_text("\n".join(users))
     lines = [f"aclfile {tmp_path}/users.acl"] if has_aclfile else users
@@ -131,10 +131,9 @@ def test_revoked_logins_stay_revoked_until_the_server_forgets_them(tmp_path, sha
         group.check_revoked("bob", "eve", but=pids)
         assert group.values("hz") == ["30"] * 2
 
-        group.password = None
         group.restart()
         assert group.values("hz") == ["20"] * 2
-        assert [client.acl_users() for client in group.each()] == [["bob", "default"]] * 2
+        assert [client.acl_users() for client in group.each()] == [["default"]] * 2
 
 
 def test_a_frozen_process_is_named_and_catches_up_before_it_serves(tmp_path):

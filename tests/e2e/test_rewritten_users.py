@@ -1,14 +1,15 @@
-"""A node starts again after CONFIG REWRITE, wherever its users were defined."""
+"""A node starts again with its users, with or without CONFIG REWRITE, wherever they were defined."""
 
 import pytest
 import redis
 
-from tests.e2e.cluster import SECRET
+from tests.e2e.cluster import SECRET, accepted
 from tests.e2e.server import eventually
-from tests.e2e.test_shared_users import ConfiguredNode, logins
+from tests.e2e.test_shared_users import ADMIN, AFTER, BEFORE, USERS, ConfiguredNode, logins, revoke
 
 ALICE = "alice on >a ~* +@all"
-STANDALONE = ("--cluster-enabled", "yes", "--cluster-standalone", "yes", "--cluster-secret", SECRET)
+CLUSTER = ("--cluster-enabled", "yes", "--cluster-secret", SECRET)
+STANDALONE = (*CLUSTER, "--cluster-standalone", "yes")
 either_mode = pytest.mark.parametrize("mode", [(), STANDALONE], ids=["single", "standalone"])
 
 
@@ -87,3 +88,42 @@ def test_shared_users_keep_a_first_password_that_the_aclfile_lacks(tmp_path):
         with pytest.raises(redis.ResponseError, match="the user default has nopass"):
             node.client(password="new").acl_load()
         assert logins(node) == {"default:new"}
+
+
+def test_a_single_node_keeps_its_changes_and_takes_the_edits_of_its_files(tmp_path):
+    (tmp_path / "conf").write_text(f"requirepass old\naclfile {tmp_path}/acl\n")
+    (acl := tmp_path / "acl").write_text(USERS)
+
+    def after_a_crash():
+        node.kill()
+        node.start()
+        return logins(node)
+
+    with ConfiguredNode(tmp_path) as node:
+        acl.write_text(USERS.replace(">word", ">other"))           # an edit before the deletion
+        revoke(node.client(**ADMIN))
+        node.client(**ADMIN).execute_command("ACL SETUSER bob on >b")
+        assert after_a_crash() == after_a_crash() == AFTER | {"bob:b"} and "bob" not in acl.read_text()
+        acl.write_text(USERS)
+        assert after_a_crash() == AFTER | {"bob:b", "app:word"}
+        assert node.client(**ADMIN).acl_load() and after_a_crash() == AFTER | {"app:word"}
+        node.client(**ADMIN).config_set("requirepass", "")
+        assert after_a_crash() == {"default:old", "admin:root", "app:word"}
+
+        revoke(admin := node.client(**ADMIN))
+        assert admin.acl_save() and admin.config_rewrite() and after_a_crash() == AFTER
+        assert not (node.data / "user-changes.json").exists()
+
+
+@pytest.mark.parametrize("mode", [STANDALONE, CLUSTER, ("--processes", "2")],
+                         ids=["standalone", "cluster", "processes"])
+def test_the_changes_of_a_single_node_count_in_the_cluster_that_it_founds(tmp_path, mode):
+    (tmp_path / "conf").write_text(BEFORE + "cluster-partitions 4\n")
+    with ConfiguredNode(tmp_path) as node:
+        revoke(node.client(**ADMIN))
+        node.stop()
+        node.options += mode
+        for _ in range(2):
+            node.start()
+            eventually(lambda: accepted(lambda: node.client(**ADMIN).set("key", 1)))
+            assert logins(node) == AFTER and node.stop() == 0

@@ -107,9 +107,9 @@ def test_streams_are_trimmed_by_the_directives_set_at_any_node(clients):
         client.config_set("stream-node-max-entries", 100)
 
 
-def test_users_belong_to_one_node(clients):
-    clients[0].execute_command("ACL SETUSER local on >word")
-    assert clients[1].acl_getuser("local") is None and clients[0].acl_deluser("local") == 1
+def test_users_belong_to_all_nodes(clients):
+    clients[0].execute_command("ACL SETUSER shop on >word")
+    assert clients[1].acl_deluser("shop") == 1 and clients[0].acl_getuser("shop") is None
 
 
 @pytest.mark.long

@@ -135,7 +135,7 @@ def is_refused(client):
 
 
 def test_a_node_without_peers_uses_its_saved_users_and_sheds_revoked_clients_later(tmp_path):
-    with Standalone(tmp_path, "", USERS) as cluster:
+    with Standalone(tmp_path, "cluster-autosave-users no\n", USERS) as cluster:
         cluster.lose(2)
         admin = cluster.admin(0)
         revoke(admin)
@@ -248,7 +248,7 @@ def test_a_node_that_was_cut_off_catches_up(tmp_path):
 
 
 def test_the_doctor_reports_differing_users(tmp_path, capsys):
-    with Cluster(tmp_path, *PATIENT, *FEW_PARTITIONS) as cluster:
+    with Cluster(tmp_path, *PATIENT, *FEW_PARTITIONS, "--cluster-shared-users", "no") as cluster:
         first, second, third = [f"127.0.0.1:{node.port}" for node in cluster.nodes]
         doctor(first, "", as_json=True)
         assert "users differ" not in capsys.readouterr().out

@@ -1,10 +1,12 @@
-"""cluster-shared-users on a default cluster, and the levels of shared users."""
+"""Shared users on a default cluster, and the levels of shared users."""
 
 import json
+import shutil
 
 import pytest
 import redis
 
+from cluster.placement.cluster_version import OLDEST
 from resp_kv.cli.running.doctor import doctor
 from tests.e2e.server import Node, eventually
 from tests.e2e.test_shared_users import (
@@ -17,15 +19,19 @@ from tests.e2e.test_shared_users import (
     logins,
     revoke,
 )
+from tests.e2e.tools.site import run
 
 pytestmark = pytest.mark.slow
 
-DIRECTIVE = "cluster-shared-users yes\n"
 BOB = f"user bob on >b {ALL}\n"
 
 
 class Default(Standalone):
     mode = ()
+
+
+class Older(Standalone):
+    mode = ("--cluster-version", str(OLDEST))
 
 
 def states(cluster):
@@ -47,29 +53,60 @@ def restart(cluster, number, conf):
     cluster.start(number)
 
 
-def test_an_existing_cluster_begins_when_its_users_are_equal(tmp_path, capsys):
-    with Default(tmp_path, nodes=2) as cluster:
+def test_a_deleted_user_stays_gone_everywhere_and_a_restored_cluster_shares_again(tmp_path):
+    with Default(tmp_path) as cluster:
+        revoke(cluster.admin(0))
+        assert [logins(node) for node in cluster.nodes] == [AFTER] * 3
+        for node in cluster.nodes:
+            node.kill()
+        cluster.mend()
+        assert [logins(node) for node in cluster.nodes] == [AFTER] * 3
+
+        at = f"127.0.0.1:{cluster[0].port}"
+        assert run("backup", tmp_path / "backups", "--at", at, "--password", "new")[0] == 0
+        for node in cluster.nodes:
+            node.kill()
+            shutil.rmtree(node.data)
+            assert run("restore", tmp_path / "backups", node.data, "--node", f"127.0.0.1:{node.port}")[0] == 0
+        cluster.mend()
+        revoke(cluster.admin(1))
+        assert [logins(node) for node in cluster.nodes] == [AFTER] * 3
+
+
+def test_an_existing_cluster_begins_with_the_upgrade_if_its_users_are_equal(tmp_path, capsys):
+    with Older(tmp_path, nodes=2) as cluster:
         first, second = [f"127.0.0.1:{node.port}" for node in cluster.nodes]
-        assert states(cluster) == ["no"] * 2 and not (cluster[0].data / "users.json").exists()
-        restart(cluster, 0, BEFORE + DIRECTIVE)
-        eventually(lambda: f"is not set on {second}" in findings(cluster[0], capsys, "old"))
-        restart(cluster, 1, BEFORE + DIRECTIVE + BOB)
-        eventually(lambda: "yet: the users differ on" in findings(cluster[0], capsys, "old"))
-        said = findings(cluster[0], capsys, "old")
-        assert f"({first})" in said and f"({second})" in said and "): bob. " in said
+        restart(cluster, 1, BEFORE + BOB)
+        code, said = run("cluster", "upgrade", "--at", first, "--password", "old")
+        assert code == 1 and f"between this node and {second}: bob. " in said
+        assert "): bob. " in findings(cluster[0], capsys, "old")
         assert states(cluster) == ["waiting"] * 2 and "bob:b" not in logins(cluster[0])
+        assert cluster.admin(0).info("cluster")["cluster_version_promised"] == OLDEST
 
         # The file keeps two users that are revoked: one from the start, and one from a save.
         admin = cluster.admin(1)
         admin.execute_command("ACL SETUSER eve on nopass")
         admin.config_rewrite()
         assert admin.acl_deluser("bob", "eve") == 2
-        eventually(lambda: states(cluster) == ["yes"] * 2)
+        assert run("cluster", "upgrade", "--at", first, "--password", "old")[0] == 0
         assert "users" not in findings(cluster[0], capsys, "old")
         revoke(cluster.admin(0))
-        restart(cluster, 1, (cluster[1].folder / "conf").read_text().replace(DIRECTIVE, ""))
+        cluster[1].restart()
         assert [logins(node) for node in cluster.nodes] == [AFTER] * 2
         assert cluster.admin(1).acl_users() == ["admin", "default"] and states(cluster) == ["yes"] * 2
+
+
+def test_a_first_password_in_one_file_takes_effect_and_outlasts_an_unsaved_removal(tmp_path):
+    with Default(tmp_path, USERS, nodes=2) as cluster:
+        cluster.admin(0).acl_deluser("app")
+        restart(cluster, 1, USERS + "requirepass new\n")
+        assert [logins(node) for node in cluster.nodes] == [AFTER] * 2
+        cluster.admin(1).config_set("requirepass", "")
+        assert "default:anything" in logins(cluster[0])
+        for node in cluster.nodes:
+            node.kill()
+        cluster.mend()
+        assert [logins(node) for node in cluster.nodes] == [AFTER] * 2
 
 
 def test_levels_outlast_their_node_and_are_saved_with_the_users(tmp_path):
@@ -111,7 +148,7 @@ def test_levels_of_a_user_that_does_not_exist_are_reported(tmp_path, capsys):
 
 
 def test_acl_load_saves_neither_requirepass_nor_levels(tmp_path):
-    with Default(tmp_path, "requirepass old\n" + DIRECTIVE, USERS, nodes=1) as cluster:
+    with Default(tmp_path, "requirepass old\ncluster-autosave-users no\n", USERS, nodes=1) as cluster:
         admin, before = cluster.admin(0), logins(cluster[0])
         admin.config_set("requirepass", "", "user-consistency", "app READ ONE")
         admin.acl_load()
@@ -124,7 +161,7 @@ def test_acl_load_saves_neither_requirepass_nor_levels(tmp_path):
 def test_a_rewrite_does_not_hide_the_edit_of_an_included_file(tmp_path):
     included = tmp_path / "included"
     included.write_text(BOB)
-    with Default(tmp_path, f"{BEFORE}{DIRECTIVE}include {included}\n", nodes=1) as cluster:
+    with Default(tmp_path, f"{BEFORE}include {included}\n", nodes=1) as cluster:
         included.write_text("user-consistency app READ ONE\n")
         cluster.admin(0).config_rewrite()
         assert "bob:b" in logins(cluster[0])

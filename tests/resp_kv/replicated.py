@@ -87,7 +87,7 @@ class Node(plain.Node):
     settings = {"memtable_bytes": "1mb", "block_cache_bytes": "1mb"}
 
     def open(self, folder):
-        self.rig = Rig(folder, **self.settings)
+        self.rig = Rig(folder, cluster_shared_users="no", **self.settings)
         self.clock, self.engine, self.store = self.rig.clock, self.rig.engine, self.rig.store
         self.rig.node.host.call_later = self.set_timer
 

@@ -60,7 +60,8 @@ class ServingNode(Node):
             self.member.on_document(self.whole.document)
 
     def new_config(self):
-        return Config(self.settings())
+        """Shared users have a scenario of their own (revoked/), and would only add frames to the others."""
+        return Config({"cluster-shared-users": "no"} | self.settings())
 
     def settings(self):
         """Return the node's directives."""

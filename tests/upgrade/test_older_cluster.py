@@ -150,4 +150,5 @@ def test_the_processes_of_a_server_are_raised_together(tmp_path):
         group.restart()
         assert [client.info("cluster")["cluster_version"] for client in group.each()] == [OLDEST] * 2
         assert eventually(lambda: accepted(lambda: group.own(2).get("kept"))) == "1"
-        eventually(lambda: group.sharing() == ["yes"] * 2)
+        eventually(lambda: accepted(lambda: group.own(1).execute_command("KV.TOPOLOGY", "UPGRADE")))
+        assert group.sharing() == ["yes"] * 2

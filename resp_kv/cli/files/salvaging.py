@@ -16,12 +16,13 @@ from resp_kv.shell.rollback.restored import is_checkpoint_of_member, mark_restor
 from resp_kv.shell.rollback.runs import forget_runs
 from resp_kv.shell.storage.own_files import SALVAGED, SMALL_FILES, SUPERBLOCK_FILE, UNSYNCED_FILE
 from resp_kv.shell.storage.roots import delete_roots
+from resp_kv.shell.users.changes import FILE as USER_CHANGES_FILE
 
 
 def copy_small_files(source: Path, target: Path) -> list[Loss]:
     """Return a Loss for each file that is there and cannot be used. Raises OSError if writing fails."""
     lost = []
-    for name in (*SMALL_FILES, USERS_FILE, PROMISE_FILE, UNSYNCED_FILE, SUPERBLOCK_FILE):
+    for name in (*SMALL_FILES, USERS_FILE, USER_CHANGES_FILE, PROMISE_FILE, UNSYNCED_FILE, SUPERBLOCK_FILE):
         try:
             content = (source / name).read_bytes()
         except FileNotFoundError:

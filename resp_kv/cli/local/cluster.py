@@ -49,7 +49,7 @@ def local(folder: Path, wish: local_layout.Wish, wait_s: float, as_json=False) -
                 node.check_ports()
                 _say_lacking_ports(node, layout, say)
             local_layout.write(folder, layout)      # not before: other ports may be asked for next
-            if layout.dev and layout.refuses_shared_users:
+            if layout.refuses_shared_users:
                 _end_sharing(nodes, missing, say)
             until_stopped.callback(_stop, missing, signals, say)
             for node in missing:

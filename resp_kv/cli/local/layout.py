@@ -85,10 +85,7 @@ class Layout:
 
     def lines(self):
         """Return the directives for all nodes: those of flags, then those of --set."""
-        lines = ["cluster-standalone yes"] * self.standalone
-        if self.dev and not self.refuses_shared_users:
-            lines += ["cluster-shared-users yes", "cluster-autosave-users yes"]
-        return lines + list(self.settings)
+        return ["cluster-standalone yes"] * self.standalone + list(self.settings)
 
     @property
     def refuses_shared_users(self) -> bool:

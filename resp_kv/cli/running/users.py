@@ -5,6 +5,7 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
+from cluster.placement.cluster_version import NEWEST
 from resp_kv.cli.asking import Connection, LoginRefused
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.running.status import ASK_S, Sight
@@ -54,9 +55,10 @@ def of_differences(sight: Sight, lists: Mapping[str, UserList]) -> Iterator[str]
 
 
 def of_waiting(sight: Sight) -> Iterator[str]:
-    """One node's reason is enough, since all of them wait for the same."""
+    """One node's reason is enough, since all of them wait for the same. Before the newest cluster version,
+    the advice to finish the upgrade covers it."""
     for address, info in sight.told.items():
-        if reason := info.get("shared_users_obstacle"):
+        if (reason := info.get("shared_users_obstacle")) and int(info.get("cluster_version", 0)) >= NEWEST:
             yield f"{address} does not share its users yet: {reason} (docs/security.md#shared-users)"
             return
 

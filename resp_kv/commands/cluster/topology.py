@@ -8,7 +8,8 @@
     KV.TOPOLOGY STATUS            who is there, what moves, what is in the way
     KV.TOPOLOGY PLAN change ...   what one of the above would move, without doing it: PLAN LEAVE node
     KV.TOPOLOGY ABORT             nothing more moves than what is nearly done
-    KV.TOPOLOGY UPGRADE           raise the cluster version to the newest that all members know, and return it
+    KV.TOPOLOGY UPGRADE           share the users, which must be equal; raise the cluster version to the
+                                  newest that all members know, and return it
     KV.TOPOLOGY STOPPING YES|NO   show in INFO that this node is about to be stopped, so that no other one is
 
 A node is named by its address, its id, or the beginning of its id. Each answers when the voters have decided
@@ -206,7 +207,9 @@ def topology(client, args):
     if action == b"ABORT" and not words:
         return (yield from decide(client, changes.aborted))
     if action == b"UPGRADE" and not words:
-        yield from wait_for(cluster_of(client).upgrade.raise_version)
+        upgrade = cluster_of(client).upgrade
+        yield from client.node.others.share_equal_users(client)
+        yield from wait_for(upgrade.raise_version)
         return client.node.cluster_version
     if action == b"STOPPING" and len(words) == 1 and words[0].upper() in ANNOUNCED_MS:
         cluster_of(client).stop_announced_until_ms = client.node.monotonic_ms + ANNOUNCED_MS[words[0].upper()]

@@ -109,6 +109,7 @@ def setuser(client, args):
         client.node.missing_users.report()
         if shared:
             shared.changed([args[2]])
+        client.node.others.note_users_changed()
     yield from confirm_change(client, args, shared)
     return OK
 
@@ -127,6 +128,7 @@ def deluser(client, args):
         client.node.missing_users.report()
         if shared:
             shared.deleted(args[2:])
+        client.node.others.note_users_changed()
     yield from confirm_change(client, args, shared)
     return count
 
@@ -219,6 +221,8 @@ def load_text(node, text):
 def save(client, args):
     shared = client.node.others.shared_users
     if shared and shared.saves_changes and not client.node.config.get("aclfile"):
+        with changing(client):
+            shared.save_changes()
         yield from confirm_change(client, args, shared, saved=True)
         return OK
     check_file(client)

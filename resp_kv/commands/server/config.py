@@ -65,6 +65,8 @@ def config_set(client, args):
         client.node.missing_users.report()
         if shared:
             shared.configured(args)
+        elif sets_users(client.node, args):
+            client.node.others.note_users_changed()
     yield from share_directives(client, args)
     if b"notify-keyspace-events" in map(bytes.lower, args[2::2]):
         yield from propagate(client)

@@ -59,8 +59,8 @@ class UserQuorum:
         replies = yield from self.local.calls.call(
             client, [b"USERS", b"CONFIRM", *[b"SAVED"] * saved], others,
             timeout_ms=self.node.config.get("write-request-timeout"))
-        if saved and self.shared.saved.problem:
-            raise CommandError(f"ERR this node cannot save the users: {self.shared.saved.problem}")
+        if problem := self.shared.why_unsaved(with_files=saved):
+            raise CommandError(f"ERR this node cannot save the users: {problem}")
         errors = {member: reply[1:-2].decode(errors="replace").removeprefix("ERR ")
                   for member, reply in replies.items() if reply.startswith(b"-")}
         failed = set(others) - (replies.keys() - errors.keys() - missed)

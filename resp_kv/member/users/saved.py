@@ -9,12 +9,13 @@ start is an edit. `written` has the timestamps of the saves that those files hav
 `permanent` says that the node shares whatever its directives say, and `levels` that `sources` includes the
 levels. Release 0.4.0 ignores both. emptied.py adds fields that tell an empty file from an edit.
 
-Only a settled set is stored. A node that has none starts from the operator's files alone. Between
-accepting a proposal to share and the beginning, the file is {"accepted": number, "sources": {key: rules}}.
+Only a settled set is stored. A node that has none starts from the operator's files alone. Between a
+comparison of users and the beginning, the file is {"accepted": number, "sources": {key: rules}}.
 """
 
 import json
 import logging
+from collections.abc import Callable
 from typing import Any
 
 from resp_kv.errors import CommandError
@@ -24,7 +25,10 @@ from resp_kv.users.files import UsersError, line_of, lines_in
 from resp_kv.users.levels import DIRECTIVE, level_values, levels_in, levels_with, without_levels
 from resp_kv.users.origins import ACL_FILE
 from resp_kv.users.versions import (
+    DEFAULT_LOGIN,
+    EARLIEST_MS,
     NO_ENTRY,
+    REQUIREPASS,
     SAVE_REQUIREPASS,
     SAVE_USERS,
     Baseline,
@@ -36,6 +40,7 @@ from resp_kv.users.versions import (
     baseline_in,
     differing,
     entries_in,
+    is_open,
     values_in,
     values_of,
 )
@@ -48,8 +53,8 @@ NO_USERS = ("has no users, and loading it would delete those of all nodes: nothi
 
 
 class SavedUsers:
-    """`user_set` counts after `resume` or `begin`. `problem` says why the last write has failed, or is empty.
-    Raises OSError."""
+    """`user_set` counts after `resume` or `begin`. `problem` says why the last write has failed, or is empty,
+    and `own_problem` the same of users.json alone. Raises OSError."""
 
     def __init__(self, node: Any, file: DurableFile, sources: Sources) -> None:
         self.node, self.file, self.sources = node, file, sources
@@ -59,7 +64,7 @@ class SavedUsers:
         self.written: dict[str, int] = {}
         self.is_permanent = self.has_levels = False
         self.accepted: tuple[int, Values] | None = None
-        self.problem = ""
+        self.problem = self.own_problem = ""
         if (text := file.read()) is not None:
             try:
                 self.take(json.loads(text))
@@ -105,6 +110,30 @@ class SavedUsers:
         self.note_sources()
         self.store()
 
+    def resume_provisionally(self) -> None:
+        """On joining: what commands have changed since the start counts beside any founder's files."""
+        self.resume(is_permanent=True)
+        if not self.user_set.is_settled:
+            values = values_of(self.node.users)
+            changes = {key: values.get(key, ()) for key in differing(self.user_set.baseline.values, values)}
+            self.user_set.save(self.user_set.change(changes, self.node.now_ms).live)
+
+    # -- the password of `default` ------------------------------------------------------------
+
+    def add_first_password(self, user_set: UserSet) -> None:
+        """This node has no history, and meets the cluster's users. If `default` has never had a password
+        there, the requirepass of its files is no revoked one, and counts as an edit."""
+        values = self.sources.values()
+        if (is_open(user_set.rules_of(DEFAULT_LOGIN)) and DEFAULT_LOGIN not in user_set.live
+                and "#" + "".join(values[REQUIREPASS]) in values[DEFAULT_LOGIN]
+                and "on" in values[DEFAULT_LOGIN]):
+            log.warning("the cluster has had no password, and all nodes take the requirepass of this one")
+            user_set.merge(Update(True, saved={key: Entry(EARLIEST_MS, values[key])
+                                               for key in (REQUIREPASS, DEFAULT_LOGIN)}))
+
+    def do_files_protect_default(self) -> bool:
+        return not is_open(self.known[DEFAULT_LOGIN].rules)
+
     # -- empty files (emptied.py) -------------------------------------------------------------
 
     def admit(self, acl_text: bytes) -> bool:
@@ -136,10 +165,10 @@ class SavedUsers:
                         "shared users. Put the file back, or save the users (docs/security.md#shared-users)",
                         name)
 
-    # -- the beginning (sharing.py) -----------------------------------------------------------
+    # -- the beginning (comparison.py) --------------------------------------------------------
 
-    def accept(self, number: int, values: Values) -> bool:
-        """Note that this node accepts a proposal while it has these users. Return whether that is durable."""
+    def accept(self, number: int, values: Values) -> None:
+        """Note durably that this node accepts a baseline while it has these users, or set `problem`."""
         self.emptied = EmptiedFiles(self.node.users, self.sources)
         self.emptied.note_own_change()
         content = json.dumps({"accepted": number, "sources": without_levels(self.sources.values()),
@@ -148,14 +177,13 @@ class SavedUsers:
             self.file.write(content.encode() + b"\n")
         except OSError as error:
             self.note_problem(str(error))
-            return False
+            return
         self.note_problem("")
         self.accepted = number, values
-        return True
 
     def users_at_acceptance(self, number: int) -> Values | None:
         """Return the users that this node would have now, had nobody changed any since it accepted that
-        proposal: after a restart, those that its files had. Return None if it has not accepted it."""
+        baseline: after a restart, those that its files had. Return None if it has not accepted it."""
         return self.accepted[1] if self.accepted is not None and self.accepted[0] == number else None
 
     def begin(self, user_set: UserSet) -> None:
@@ -187,13 +215,9 @@ class SavedUsers:
 
     def store(self) -> None:
         """Write all that is saved, durably. One file that cannot be written does not hold back the other."""
-        problem = ""
-        for write in self.write_sources, self.write_own:
-            try:
-                write()
-            except (CommandError, UsersError, OSError) as error:
-                problem = str(error).removeprefix("ERR ").replace("\n", "; ")
-        self.note_problem(problem)
+        problem = problem_of(self.write_sources)
+        self.own_problem = problem_of(self.write_own)
+        self.note_problem(self.own_problem or problem)
 
     def note_problem(self, problem: str) -> None:
         if problem and problem != self.problem:
@@ -231,3 +255,11 @@ class SavedUsers:
                 "written": self.written, "permanent": self.is_permanent, "levels": self.has_levels,
                 **self.emptied.fields(),
             }, sort_keys=True).encode() + b"\n")
+
+
+def problem_of(write: Callable[[], None]) -> str:
+    try:
+        write()
+    except (CommandError, UsersError, OSError) as error:
+        return str(error).removeprefix("ERR ").replace("\n", "; ")
+    return ""

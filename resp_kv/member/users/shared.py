@@ -43,6 +43,7 @@ from resp_kv.users.versions import (
     as_bytes,
     decoded_update,
     differing,
+    is_open,
     names_in,
     values_of,
 )
@@ -133,15 +134,27 @@ class SharedUsers(PeerProtocol):
         self.spread(b"NEW", self.user_set.save(keys + level_keys(live)))
         self.saved.store()
 
+    def save_changes(self) -> None:
+        """Have all nodes save every change, but only in their data folders."""
+        self.spread(b"NEW", self.user_set.save(self.user_set.live))
+        self.saved.store()
+
     def publish(self, values: Values) -> None:
         is_alive = self.local.coordinator.roster.is_alive
         absent = [member for member in self.local.others() if not is_alive(member)]
         update = self.user_set.change(values, self.node.now_ms)
         if self.saves_changes:
-            update.saved = self.user_set.save(update.live).saved
+            update.saved = self.user_set.save(self.keys_to_save(update.live)).saved
         self.spread(b"NEW", update, absent=absent)
         if update.saved:
             self.saved.store()
+
+    def keys_to_save(self, changed: Iterable[str]) -> list[str]:
+        """A password of `default` that the files still have returns at a restart, unless its removal is
+        saved on request."""
+        if is_open(self.user_set.rules_of(DEFAULT_LOGIN)) and self.saved.do_files_protect_default():
+            return [key for key in changed if key not in (DEFAULT_LOGIN, REQUIREPASS)]
+        return list(changed)
 
     # -- messages -----------------------------------------------------------------------------
 
@@ -168,14 +181,22 @@ class SharedUsers(PeerProtocol):
                     self.send_all(member, b"ALL")
                 if member not in self.heard:
                     return CommandError("ERR it has not caught up yet")
-                if words and self.saved.problem:
-                    return CommandError(f"ERR {self.saved.problem}")
+                if problem := self.why_unsaved(with_files=bool(words)):
+                    return CommandError(f"ERR {problem}")
             case _:
                 raise ValueError("an unknown message about users")
         return 1
 
+    def why_unsaved(self, *, with_files: bool) -> str:
+        """Return why a restart could undo a save, or else a change that is saved at once; or ""."""
+        if with_files:
+            return self.saved.problem
+        return self.saved.own_problem if self.saves_changes else ""
+
     def merge(self, sender: int, update: Update, *, is_late: bool, absent: Sequence[int] = ()) -> None:
-        news = self.user_set.merge(update)
+        was_settled, news = self.user_set.is_settled, self.user_set.merge(update)
+        if news.is_settled and not was_settled:
+            self.saved.add_first_password(self.user_set)
         if news.baseline is not None:
             self.apply_all()
             self.owed.update(self.local.others())

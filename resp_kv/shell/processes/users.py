@@ -14,10 +14,9 @@ from typing import Any
 
 from cluster.timing import timers
 from resp_kv.shell.processes.record import Fields
+from resp_kv.shell.users.changes import define_users
 from resp_kv.users.rules import shown
 from resp_kv.users.versions import (
-    LOGIN,
-    REQUIREPASS,
     RIGHTS,
     Update,
     UserSet,
@@ -38,7 +37,7 @@ class GroupUsers:
 
     def __init__(self, node: Any, fields: Fields) -> None:
         self.node = node
-        self.recorded = set_in(fields["shared"]) if "shared" in fields else None
+        self.recorded = set_in(fields["shared"]) if fields.get("shared") else None
 
     # -- from the record ----------------------------------------------------------------------
 
@@ -54,7 +53,7 @@ class GroupUsers:
     def apply(self, known: Fields, fields: Fields) -> None:
         """`known` is what was applied before, and empty at the start."""
         is_late = monotonic_ms() - fields.get("users_ms", 0) > timers.USERS_LATE.near_ms
-        if fields.get("shared") != known.get("shared"):
+        if fields.get("shared") and fields["shared"] != known.get("shared"):
             self.recorded = set_in(fields["shared"])
             self.merge(self.recorded.whole(), is_late=is_late)
         elif fields.get("users") and self.node.others.shared_users is None:
@@ -62,7 +61,7 @@ class GroupUsers:
         elif fields.get("users") and known.get("users"):       # from a process that has not begun to share
             values = values_in(fields["users"])
             keys = differing(values_in(known["users"]), values)
-            self.define(values, keys, is_late=is_late)
+            define_users(self.node, values, keys, is_late=is_late)
             self.node.others.shared_users.changed(map(as_bytes, names_in(keys)))
         if self.node.others.shared_users is not None:
             self.node.others.shared_users.levels.apply()              # they win over an earlier CONFIG SET
@@ -83,17 +82,7 @@ class GroupUsers:
             values |= {key: now.get(key, ()) for key in differing(before, now)}
         if known and known.get("access") != fields.get("access"):
             sources.note_rewrite()
-        self.define(values, differing(values_of(self.node.users), values), is_late=is_late)
-
-    def define(self, values: Values, keys: list[str], *, is_late: bool) -> None:
-        if REQUIREPASS in keys:
-            self.node.config.adopt(REQUIREPASS, "".join(values[REQUIREPASS]))
-        for name in names_in(keys):
-            if login := values.get(LOGIN + name):
-                rules = map(as_bytes, login + values.get(RIGHTS + name, ()))
-                self.node.users.define(as_bytes(name), rules, is_late=is_late)
-            else:
-                self.node.users.delete(as_bytes(name))
+        define_users(self.node, values, differing(values_of(self.node.users), values), is_late=is_late)
 
     # -- to the record ------------------------------------------------------------------------
 
@@ -112,11 +101,12 @@ class GroupUsers:
         values, text = values_of(self.node.users), shown(self.node.others.user_sharing.saved.sources.acl_text)
         if values == values_in(fields.get("users") or {}) and text == fields["aclfile"]:
             return {}
-        return {"users": values, "aclfile": text, "users_ms": monotonic_ms()}
+        given_up = {"shared": None} if fields.get("shared") else {}        # a provisional set
+        return {**given_up, "users": values, "aclfile": text, "users_ms": monotonic_ms()}
 
     def note_written(self, changes: Fields) -> None:
         if "shared" in changes:
-            self.recorded = set_in(changes["shared"])
+            self.recorded = set_in(changes["shared"]) if changes["shared"] else None
 
 
 def set_in(text: str) -> UserSet:

@@ -27,6 +27,7 @@ from resp_kv.shell.storage.keeping_disk import FOLDER as KEPT_LOG
 from resp_kv.shell.storage.scrub import FILE as SCRUB_FILE
 from resp_kv.shell.storage.summaries import FILE as SUMMARIES_FILE
 from resp_kv.shell.undo_file import FILE as UNDO_FILE
+from resp_kv.shell.users.changes import FILE as USER_CHANGES_FILE
 
 CONFLICT_FILE = "second-cluster"       # see shell/cluster/callers.py
 HOLDINGS_FILE = "kv-holdings"          # see shell/cluster/holdings.py
@@ -52,7 +53,7 @@ def is_own(path: Path) -> bool:
         return name.endswith((".sst", ".cut")) or has_own_header(Disk(), str(path))
     return name in (*SMALL_FILES, USERS_FILE, PROMISE_FILE, CONFLICT_FILE, RESERVE_FILE, SUMMARIES_FILE,
                     HOLDINGS_FILE, SCRUB_FILE, UNSYNCED_FILE, SUPERBLOCK_FILE, LEASE_LIMIT_FILE,
-                    CLOCK_STEP_FILE, RUNS_FILE, HEARD_FILE, UNDO_FILE, CURRENT, LOCK)
+                    CLOCK_STEP_FILE, RUNS_FILE, HEARD_FILE, UNDO_FILE, USER_CHANGES_FILE, CURRENT, LOCK)
 
 
 def remove_own(path: Path) -> None:

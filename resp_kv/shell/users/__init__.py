@@ -1,1 +1,1 @@
-"""The files in which a node keeps the users that it shares with the others."""
+"""The files in which a node keeps the users beside the operator's, and their checks at a start."""

@@ -11,6 +11,7 @@ from resp_kv.member.users.saved import FILE as USERS_FILE
 from resp_kv.shell.durable_file import read_file
 from resp_kv.shell.folder_version import has_topology
 from resp_kv.shell.user_file import read_users
+from resp_kv.shell.users.changes import read_record
 from resp_kv.shell.users.sources import users_of
 from resp_kv.users import gaps
 from resp_kv.users.users import Users, UsersError
@@ -21,6 +22,7 @@ from resp_kv.users.versions import (
     Values,
     baseline_in,
     entries_in,
+    overlaid,
     values_of,
 )
 
@@ -32,10 +34,20 @@ def check_users(config: Any, processes: int) -> None:
     saved, known = saved_and_known(config.get("dir"))
     if (gap := gap_in_files(users)) and not is_superseded(values_of(users), saved, known):
         raise UsersError(gap)
+    if not has_topology(config.get("dir")):
+        saved = with_changes(values_of(users), config.get("dir"))
     if processes == 1 and gaps.has_open_bus(config) and (
             gaps.needs_login(users.by_name) or gaps.needs_certificate(config)
             or gaps.needs_login(users_of(saved, table).by_name)):
         raise UsersError(gaps.OPEN_BUS)
+
+
+def with_changes(values: Values, directory: str) -> Values:
+    """Add what a single node has changed (changes.py). The start itself reports an unreadable record."""
+    try:
+        return overlaid(values, read_record(directory)[0])
+    except OSError:
+        return values
 
 
 def gap_in_files(users: Any) -> str:

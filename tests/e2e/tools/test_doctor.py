@@ -83,7 +83,7 @@ def test_the_quick_start_with_users_and_levels_in_any_order(tmp_path, mode):
         findings, advice = doctor(cluster.port)
         assert not findings and "read" not in advice.lower()
         client.config_set("user-consistency", "audit READ QUORUM")
-        assert ("user-consistency differs" in doctor(cluster.port)[0]) == (mode == "--no-standalone")
+        assert "user-consistency differs" not in doctor(cluster.port)[0]
 
 
 def test_the_sample_files(tmp_path, monkeypatch):

@@ -62,8 +62,10 @@ def inputs(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def both(tmp_path_factory):
-    """Once a test has left tombstones, each `reclaim` waits until a write would have timed out."""
-    with Site(tmp_path_factory.mktemp("both"), "both", "--write-request-timeout", "15000") as site:
+    """Once a test has left tombstones, each `reclaim` waits until a write would have timed out. Users are
+    separate, so that one member can refuse a login."""
+    with Site(tmp_path_factory.mktemp("both"), "both", "--write-request-timeout", "15000",
+              "--cluster-shared-users", "no") as site:
         yield site
 
 

@@ -28,6 +28,6 @@ def start(folder, text):
 @pytest.mark.parametrize(("text", "changed"), [("", []), ("# nobody\n", []), (ADMIN, ["app"])])
 def test_only_an_edit_counts_as_its_change(tmp_path, text, changed):
     saved, values = start(tmp_path, ADMIN + APP)
-    assert saved.accept(7, values)
+    saved.accept(7, values)
     saved, values = start(tmp_path, text)
     assert names_in(differing(saved.users_at_acceptance(7), values)) == changed

@@ -1,10 +1,10 @@
 """Deliberate bugs in the sharing of users. Each breaks one promise of checker.py."""
 
-from contextlib import ExitStack, contextmanager, nullcontext
+from contextlib import nullcontext
 from functools import partial
 from unittest.mock import patch
 
-from resp_kv.member.users import offers, sharing
+from resp_kv.member.users import comparison
 from resp_kv.member.users.quorum import UserQuorum
 from resp_kv.member.users.saved import SavedUsers
 from resp_kv.member.users.shared import SharedUsers
@@ -36,14 +36,6 @@ def merge_nothing_late(self, sender, update, *, is_late, absent=()):
         merge(self, sender, update, is_late=is_late, absent=absent)
 
 
-@contextmanager
-def ignoring_differences():
-    with ExitStack() as stack:
-        for module in offers, sharing:
-            stack.enter_context(patch.object(module, "unequal_keys", lambda *values: []))
-        yield
-
-
 CANARIES = {
     "": nullcontext,
     "unconfirmed": partial(patch.object, UserQuorum, "confirm", wait_for_nobody),
@@ -55,5 +47,6 @@ CANARIES = {
     "never-catches-up": partial(patch.object, SharedUsers, "merge", merge_nothing_late),
     "old-file-wins": partial(patch.object, SavedUsers, "take", take_files_for_edits),
     "never-saves": partial(patch.object, SharedUsers, "save", lambda self, **saved: None),
-    "unequal-beginning": ignoring_differences,
+    "never-autosaves": partial(patch.object, SharedUsers, "saves_changes", False),
+    "unequal-beginning": partial(patch.object, comparison, "unequal_keys", lambda *values: []),
 }

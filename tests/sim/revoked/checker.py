@@ -4,7 +4,7 @@ No password is given out twice. So once a revocation is acknowledged, a login wi
 wherever the manual says that the node knows of it:
 
     confirmed    the node was in touch with the one that acknowledged it
-    saved        the same for a later save, and the node still has that disk
+    saved        the same for a later save, or a change that saves itself, and the node still has that disk
     kept         the node has had the revocation before, and has run since
     restarted    the node has started or joined, in touch with one that had it
     caught up    the node has been in touch for GRACE_MS with one that had it
@@ -82,6 +82,8 @@ class Checker:
         if change.revoked:
             change.rank = rank_at(change.node, change.user)
             change.confirmed = self.in_touch_with(change.node, change.sent_us)
+            if self.world.autosaves:
+                change.disks = {node.machine.disk_name: self.loop.now_us for node in change.confirmed}
             self.revocations.append(change)
             self.look()
 

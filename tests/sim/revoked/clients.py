@@ -3,13 +3,14 @@
 from functools import partial
 from itertools import count
 
+from cluster.placement.cluster_version import NEWEST
 from tests.resp_kv.rig import ReplyError
 from tests.sim.revoked.checker import Change
 from tests.sim.revoked.node import LEAVERS, RIGHTS, USERS, first_password
 from tests.sim.transactions.connection import Connection
 
 ADMIN = ("AUTH", "admin", first_password("admin"))
-CHANGE_MS, VISIT_MS, SWEEP_MS = 250, 40, 150
+CHANGE_MS, VISIT_MS, SWEEP_MS, UPGRADE_MS = 250, 40, 150, 300
 SESSIONS_MAX = 40
 KINDS = ("delete", "delete", "off", "replace", "remove", "add", "rights")
 
@@ -30,8 +31,9 @@ class Operators:
         self.passwords = {first_password(user): user for user in (*USERS, *LEAVERS)}
         self.granted = {user: [first_password(user)] for user in USERS}      # and not yet revoked
         self.loop.call_later(world.options.first_ms, self.act)
-        if world.layout != "standalone":
+        if world.layout == "beginning":
             self.loop.call_later(self.random.uniform(300, 2500), self.sweep)
+            self.loop.call_later(UPGRADE_MS, self.upgrade)
 
     def send(self, node, commands, then):
         """Call `then()` if all commands succeed."""
@@ -94,17 +96,20 @@ class Operators:
                 self.change(node, change.user, ("add", "add", "delete"))
 
     def sweep(self):
-        """Make the users equal node by node, as `doctor` advises."""
+        """Make the users equal node by node, as the refused upgrade advises."""
         self.loop.call_later(self.random.expovariate(1 / SWEEP_MS), self.sweep)
-        if self.world.layout == "directive" and any(
-                node.front.others.shared_users for node in self.checker.nodes()):
-            return                         # no node has come with old files before the beginning
         for user in LEAVERS:
             if left := [node for node in self.checker.nodes()
                         if node.members and (user, node.machine.disk_name) not in self.checker.own]:
                 node = self.random.choice(left)
                 self.send(node, [("ACL", "DELUSER", user), self.world.save], partial(self.swept, user, node))
                 return
+
+    def upgrade(self):
+        self.loop.call_later(self.random.expovariate(1 / UPGRADE_MS), self.upgrade)
+        if older := [node for node in self.checker.nodes()
+                     if node.members and node.front.cluster_version < NEWEST]:
+            self.send(self.random.choice(older), [("KV.TOPOLOGY", "UPGRADE")], lambda: None)
 
     def swept(self, user, node):
         self.checker.own.setdefault((user, node.machine.disk_name), self.loop.now_us)

@@ -24,9 +24,10 @@ class Files:
         self.machine = machine
         self.configuration = Path(world.folder, f"{machine.disk_name}.conf")
         self.users = self.configuration.with_suffix(".acl" if world.has_aclfile else ".conf")
-        directive = "cluster-standalone" if world.layout == "standalone" else "cluster-shared-users"
         self.configuration.write_text(
-            f"cluster-enabled yes\n{directive} yes\nrequirepass {first_password('default')}\n"
+            f"cluster-enabled yes\nrequirepass {first_password('default')}\n"
+            + "cluster-standalone yes\n" * (world.layout == "standalone")
+            + "cluster-autosave-users no\n" * (not world.autosaves)
             + f"aclfile {self.users}\n" * world.has_aclfile)
         self.add("admin", "+@all")
         for user in *USERS[1:], *leavers:

@@ -13,14 +13,15 @@ from tests.sim.transactions.checker import Anomaly
 pytestmark = pytest.mark.slow
 
 PROMISES = {"confirmed", "saved", "kept", "restarted", "own files", "healed", "disconnected"}
-FIRST_SEEDS = {"unequal-beginning": 14}
+FIRST_SEEDS = {"unequal-beginning": 2, "never-autosaves": 16}
 DIRECTED = {"relayed-is-not-late": directed.relayed_revocation,
             "changes-while-behind": directed.change_after_missed_revocation}
 CAUGHT = {"unconfirmed": r"logs in .*\(confirmed\)", "changes-while-behind": "logs in",
           "serves-at-once": r"logs in .*\(restarted\)", "stays-connected": "is still connected",
           "late-login-stays": "is still connected", "relayed-is-not-late": "is still connected",
           "never-catches-up": "revoked password", "old-file-wins": "logs in",
-          "never-saves": r"logs in .*\(saved\)", "unequal-beginning": r"logs in .*\(own files\)"}
+          "never-saves": r"logs in .*\(saved\)", "never-autosaves": r"logs in .*\(saved\)",
+          "unequal-beginning": r"logs in .*\(own files\)"}
 
 
 def test_histories_pass_and_judge_every_promise():

@@ -3,9 +3,11 @@
 checker.py says what must hold. The seed chooses one of three clusters:
 
     standalone   has shared its users since it was founded
-    directive    has cluster-shared-users, and equal files
-    beginning    has the directive too, but only some files have the LEAVERS, until an operator deletes them
-                 node by node
+    default      is new, and has the default settings
+    beginning    has an older cluster version, and only some files have the LEAVERS. An operator deletes them
+                 node by node, and keeps trying to upgrade
+
+Only the default one saves each change at once.
 
 A node that joins, or has lost its disk, gets the oldest files with a new modification time. Before some
 restarts, the operator adds a user to that node's file, which may still have users that were revoked since.
@@ -13,6 +15,7 @@ restarts, the operator adds a user to that node's file, which may still have use
 
 from dataclasses import replace
 
+from cluster.placement.cluster_version import OLDEST
 from tests.sim.changes import Change
 from tests.sim.clock import stream
 from tests.sim.faults import KINDS, draw_schedule
@@ -25,7 +28,7 @@ from tests.sim.transactions.checker import Anomaly
 from tests.sim.transactions.connection import WithConnections
 from tests.sim.world import World
 
-LAYOUTS = ("standalone", "directive", "beginning")
+LAYOUTS = ("standalone", "default", "beginning")
 HEAL_MS, PATIENCE_MS, LOOK_MS = 9000, 30_000, 100
 
 
@@ -38,6 +41,8 @@ def revoked(seed):
         repair_interval_ms=600_000, delay_ms=random.choice((0.3, 1, 5)), extreme_clocks=random.random() < 0.3,
         changes=(Change("join", founders),) * joins, gossip=joins, gossip_ms=400,
         changes_from_ms=random.randint(0, HEAL_MS - 2000))
+    if layout_of(seed) == "beginning":
+        options.first_version = OLDEST
     kinds = (*KINDS, "isolate", "kill", "wrong")
     options.schedule = sorted([
         *draw_schedule(random, founders, kinds, random.randint(2, 8), 300, HEAL_MS - 500, 900),
@@ -57,6 +62,8 @@ class RevokedWorld(WithConnections, World):
         self.watching, self.drawing = CANARIES[options.canary], self.stream("files")
         self.layout, self.has_aclfile = layout_of(options.seed), self.drawing.random() < 0.5
         self.save = ("ACL", "SAVE") if self.has_aclfile else ("CONFIG", "REWRITE")
+        self.autosaves = self.layout == "default"
+        self.upgrade.ask_once = lambda: None       # the operators send the command
         self.files = {}                    # by the name of their disk
         self.checker = Checker(self)
         self.operators, self.visitors = Operators(self), Visitors(self)

@@ -24,12 +24,11 @@ def overridden_password(config: Any, default: Any, where: str) -> str:
             "write >PASSWORD there in place of nopass, or remove that line or requirepass")
 
 
-def stale_password(config: Any, default: Any, line: Any) -> str:
-    """Return the refusal, or "". `line` is the Setting that defines `default`. CONFIG REWRITE keeps the two
-    alike within one file, so a difference there is an edit. Between files it may come from saving one."""
-    if config.sources.get("requirepass") != {line.path} or agrees(default, config.get("requirepass")):
+def stale_password(config: Any, default: Any, where: str) -> str:
+    """Return the refusal, or "", with the same arguments."""
+    if agrees(default, config.get("requirepass")):
         return ""
-    return (f"requirepass is not a password of the user default in {line.where}, whose own passwords would "
+    return (f"requirepass is not a password of the user default in {where}, whose own passwords would "
             "stay valid: write >PASSWORD there in their place, or remove that line or requirepass")
 
 

@@ -90,6 +90,20 @@ def test_shared_users_keep_a_first_password_that_the_aclfile_lacks(tmp_path):
         assert logins(node) == {"default:new"}
 
 
+@either_mode
+def test_another_password_in_the_aclfile_may_come_from_a_save_but_hides_no_edit(tmp_path, mode):
+    (conf := tmp_path / "conf").write_text(f"requirepass old\naclfile {tmp_path}/acl\n")
+    (tmp_path / "acl").write_text("")
+    with ConfiguredNode(tmp_path, *mode) as node:
+        client = node.client(password="old")
+        assert client.config_set("requirepass", "new") and client.acl_save()
+        node.restart()
+        assert logins(node) == {"default:new"} and node.stop() == 0
+        conf.write_text(conf.read_text().replace("pass old", "pass third"))
+        with pytest.raises(RuntimeError, match="would stay valid"):
+            node.start()
+
+
 def test_a_single_node_keeps_its_changes_and_takes_the_edits_of_its_files(tmp_path):
     (tmp_path / "conf").write_text(f"requirepass old\naclfile {tmp_path}/acl\n")
     (acl := tmp_path / "acl").write_text(USERS)

@@ -6,6 +6,9 @@
 files said of those keys. A start applies a change only while the files still say that. So an edit takes
 effect as in Redis, unless its user was deleted afterwards. A save or ACL LOAD leaves no difference, and no
 record. That `default` has lost the password of the files is never recorded: a start demands it again.
+
+`sources` also has a requirepass that the files override since a save or a load, so that start.py can tell it
+from an edit that would have no effect.
 """
 
 import json
@@ -119,8 +122,11 @@ class UserChanges(OtherNodes):
     def write(self) -> None:
         """Raises OSError."""
         path = os.path.join(self.directory, FILE)
-        if self.changes:
-            sources = {key: self.found.get(key, ()) for key in self.changes}
+        keys = list(self.changes)
+        if any(f"#{digest}" not in self.found[DEFAULT_LOGIN] for digest in self.found[REQUIREPASS]):
+            keys.append(REQUIREPASS)
+        if keys:
+            sources = {key: self.found.get(key, ()) for key in keys}
             replace_file(path, json.dumps({"changes": self.changes, "sources": sources}).encode() + b"\n")
         elif os.path.exists(path):
             remove_file(path)

@@ -226,7 +226,7 @@ def test_a_mistake_on_the_command_line_has_the_exit_code_for_usage(started, argu
     ("requirepass new\nuser default on >old ~* +@all", "", (), "would stay valid"),
     ("requirepass new\nuser default on >old >new ~* +@all", "", (), None),
     ("requirepass new\nuser default off nopass", "", (), None),
-    ("requirepass old\naclfile acl", "user default on >new +@all", (), None)])
+    ("requirepass old\naclfile acl", "user default on >new +@all", (), "in {folder}/acl, whose own")])
 def test_a_line_for_default_must_not_undo_requirepass(started, tmp_path, conf, acl, more, words):
     (tmp_path / "conf").write_text(conf)
     (tmp_path / "acl").write_text(acl)

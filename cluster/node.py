@@ -28,12 +28,12 @@ from cluster.items.replica import IndexedReplica
 from cluster.leases.limit import LeaseLimit
 from cluster.members import membership
 from cluster.members.certain_time import CertainTime, Reading
-from cluster.members.clock_jumps import ClockJumps
 from cluster.members.detector import DOWN
 from cluster.members.founding import Settings
+from cluster.members.system_time import SystemTime
 from cluster.members.timekeeper import Timekeeper
 from cluster.mending.mender import Mender
-from cluster.placement.cluster_version import OLDEST, OVERLAPPED_SYNCS
+from cluster.placement.cluster_version import CLOCK_SETTING, OLDEST, OVERLAPPED_SYNCS
 from cluster.placement.document import DOCUMENT_FILE
 from cluster.placement.member import GONE
 from cluster.quorum import levels
@@ -52,6 +52,7 @@ from cluster.requests.journal import Journal
 from cluster.shipping.shipping import Shipping
 from cluster.standing.standings import Standings
 from cluster.topology.admission import Admission
+from cluster.topology.changes import with_clock
 from cluster.topology.gathering import Gathering
 from cluster.topology.register import Register
 from cluster.topology.upgrade import Upgrade
@@ -91,19 +92,19 @@ class ClusterNode(membership.Events):
 
     `votes` is what it had written down as a voter (cluster/topology/voter.py), and `promised` the
     cluster version (upgrade.py there). `is_suspect`: its store may have lost acknowledged writes.
-    `lease_limit` is the content of the file of cluster/leases/limit.py, and `clock_step` of that of
-    cluster/members/clock_jumps.py.
+    `lease_limit` is the content of the file of cluster/leases/limit.py, and `clock_step` and `clock_reached`
+    of those of cluster/members/clock_jumps.py and system_time.py.
 
     `events` (membership.Events) hears of all that the membership tells, after the parts here have."""
 
     def __init__(self, env, me, generation, options=None, *, document=None, votes=b"", seeds=(),
                  founding=None, gossip=None, events=None, promised=OLDEST, is_suspect=False,
-                 lease_limit=None, clock_step=None):
+                 lease_limit=None, clock_step=None, clock_reached=None):
         self.env, self.events = env, events or membership.Events()
         self.is_sure, self.is_asking = document is not None, False
         self.timekeeper = Timekeeper(0, -1, env.clock.drift_ms_max)
-        self.clock_jumps = ClockJumps(env, self.timekeeper, clock_step, self.on_clock_changed,
-                                      lambda: self.membership.meet_all())
+        self.clock_jumps = SystemTime(env, self.timekeeper, clock_step, clock_reached, self.on_clock_changed,
+                                      lambda: self.membership.meet_all(), self.propose_clock)
         self.certain_time = CertainTime(env.clock, wall_ms(env.store.greatest_hlc()))
         self.replica = IndexedReplica(env)
         self.coordinator = Coordinator(env, self.replica)
@@ -187,6 +188,8 @@ class ClusterNode(membership.Events):
         self.told = document
         self.connected += [False] * (count - len(self.connected))
         self.timekeeper.use_members(count, me, {*document.surviving, me})
+        if document.cluster_version >= CLOCK_SETTING:
+            self.clock_jumps.use_setting(document.clock, me, {*document.surviving, me})
         self.know_time()
         self.coordinator.leases.gaps.is_new = (
             self.membership.generation == 1 and not self.membership.founding.has_data)
@@ -270,6 +273,9 @@ class ClusterNode(membership.Events):
     def on_clock_changed(self):
         self.know_time()
         self.events.on_clock_changed()
+
+    def propose_clock(self, done):
+        self.register.change(lambda document: with_clock(document, self.clock_jumps.wanted_setting()), done)
 
     def trust_clock(self):
         """An operator says that the time is right, while most members are down."""

@@ -11,7 +11,7 @@ node moves forward in these cases:
     a shared step  counts when a majority of system clocks is there, and has not been set for STEADY_MS. Once
                    one confirmed member has moved, the others follow it without waiting for their own minute.
 
-A step back never counts while the cluster runs, since timestamps cannot go back.
+A step back never moves this time, since timestamps cannot go back. Clients see it through system_time.py.
 
 A start must not cut that minute short. So a starting node takes the corrected time of the members whose
 system clocks equal its own, and a running node ignores a starting one that shows another time. For the case
@@ -48,6 +48,7 @@ class ClockJumps:
         self.env, self.clock, self.keeper = env, env.clock, keeper
         self.on_change, self.tell_all = on_change, tell_all
         self.heard: dict[int, tuple[ClockReport, int]] = {}    # since the last jump: the report, and when
+        self.shift_ms = 0                          # the agreed lead of the time over the system clocks
         self.set_ms = self.system_ms               # just after its last jump, or at the start
         self.slept_ms: int = env.slept_ms()        # as of the last jump
         self.sleep_ms = 0                          # of a suspend that does not count yet
@@ -68,6 +69,11 @@ class ClockJumps:
     def lead_ms(self) -> int:
         """How far the system clock is ahead of this node's time."""
         return int(-self.keeper.correction_ms)
+
+    @property
+    def astray_ms(self) -> int:
+        """How far the system clock is ahead of where it should be."""
+        return self.lead_ms + self.shift_ms
 
     @property
     def steady_ms(self) -> int:
@@ -96,7 +102,7 @@ class ClockJumps:
         apart_ms = [report.time_ms - now_ms for report in self.reports().values()]
         return {"clock_steady_ms": self.steady_ms, "clock_apart_ms": max(apart_ms, key=abs, default=0),
                 "clock_stamped_ahead_ms": max(0, wall_ms(self.clock.last) - now_ms),
-                "clock_drift_max_ms": self.clock.drift_ms_max}
+                "clock_drift_max_ms": self.clock.drift_ms_max, "clock_shift_ms": self.shift_ms}
 
     # -- events -------------------------------------------------------------------------------
 
@@ -110,7 +116,7 @@ class ClockJumps:
         self.heard.clear()
         self.erase_step()
         if not self.keeper.agreed:             # it has no time to keep yet
-            self.end_waking(self.lead_ms)
+            self.end_waking(self.astray_ms)
         elif self.is_waking and self.keeper.is_majority(()):
             self.end_waking(self.sleep_ms)
         elif self.is_waking:
@@ -206,13 +212,16 @@ class ClockJumps:
     def join_correction(self) -> None:
         """Agree on a corrected time, which the Timekeeper does only if the others are a majority alone."""
         sharers = self.sharers()
-        known = [report for report in (self.report(), *sharers.values())
+        # A starting member that is ahead of its system clock may go by an outdated shift.
+        others = [report for report in sharers.values()
+                  if report.is_confirmed or report.time_ms < report.system_ms]
+        known = [report for report in (ClockJumps.report(self), *others)
                  if report.is_confirmed or self.is_corrected(report)]
         if any(map(self.is_corrected, known)) and self.keeper.is_majority(sharers):
             time_ms = max(report.time_ms for report in known)
-            time_ms = time_ms if self.is_usable(time_ms) else max(time_ms, self.system_ms)
+            time_ms = time_ms if self.is_usable(time_ms) else max(time_ms, self.system_ms + self.shift_ms)
             self.move(time_ms - self.clock.now_ms, {})
-        elif not (self.lead_ms and self.keeper.is_majority(self.showing(self.clock.now_ms))):
+        elif not (self.astray_ms and self.keeper.is_majority(self.showing(self.clock.now_ms))):
             return
         self.keeper.trust()
         self.on_change()
@@ -226,11 +235,11 @@ class ClockJumps:
     def pass_on(self, member: int, report: ClockReport) -> bool:
         """Give the Timekeeper a member's time, and return whether that has changed anything. A differing
         time that is not confirmed counts only at a node that knows no better."""
-        knows_time = self.keeper.agreed or self.lead_ms
+        knows_time = self.keeper.agreed or self.astray_ms
         if knows_time and not report.is_confirmed and not self.is_near(report.time_ms, self.clock.now_ms):
             return False
         lead_ms = self.lead_ms
-        has_changed: bool = self.keeper.heard(member, report.time_ms, self.env.monotonic_ms)
+        has_changed: bool = self.keeper.heard(member, report.time_ms, self.env.monotonic_ms, self.shift_ms)
         self.note_move(lead_ms - self.lead_ms)
         return has_changed
 
@@ -256,7 +265,7 @@ class ClockJumps:
                 if self.is_near(report.system_ms, self.system_ms)}
 
     def is_corrected(self, report: ClockReport) -> bool:
-        return not self.is_near(report.time_ms, report.system_ms)
+        return not self.is_near(report.time_ms, report.system_ms + self.shift_ms)
 
     def is_near(self, one_ms: int, other_ms: int) -> bool:
         return bool(abs(one_ms - other_ms) <= self.clock.drift_ms_max)

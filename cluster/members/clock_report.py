@@ -4,6 +4,7 @@ from typing import NamedTuple
 
 UNCONFIRMED = 1                # it has just started or woken up, and no majority has agreed with it since
 STEADY = 2                     # its system clock has not been set for a minute
+FROM_DISK = 4                  # it is starting, and shows the latest time on its disk, since that is ahead
 
 
 class ClockReport(NamedTuple):

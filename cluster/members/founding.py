@@ -34,13 +34,15 @@ data and without other founders, it also needs the operator's word, because all 
 """
 
 import json
+from dataclasses import replace
 from hashlib import sha1
 from typing import NamedTuple
 
 from cluster.members.gossip_format import Newcomer
 from cluster.members.seeds import Seeds
 from cluster.placement.claim import claim
-from cluster.placement.cluster_version import NEWEST
+from cluster.placement.clock_setting import ClockSetting
+from cluster.placement.cluster_version import CLOCK_SETTING, NEWEST
 from cluster.placement.databases import SPREAD
 from cluster.placement.document import check_member, found
 from cluster.placement.moving import copied_from
@@ -76,8 +78,8 @@ class Founding:
     """`seeds` are (host, bus port) pairs; `place` is the placement function (see document.found).
 
     The owner describes this node's directory before the first meeting: `has_data`; `was_member`, if a cluster
-    has written to it; `databases`, the physical numbers of its data; and `is_prepared`, which is False while
-    the data is in a form that other nodes cannot copy."""
+    has written to it; `databases`, the physical numbers of its data; `shift_ms`, as in a ClockSetting; and
+    `is_prepared`, which is False while the data is in a form that other nodes cannot copy."""
 
     def __init__(self, me, generation, seeds, settings, place=claim):
         if len(seeds) > FOUNDERS_MAX:
@@ -85,6 +87,7 @@ class Founding:
         self.me, self.generation = check_member(me._replace(weight=float(me.weight))), generation
         self.settings, self.place, self.has_data = settings, place, False
         self.was_member, self.is_prepared, self.databases = False, True, settings.databases
+        self.shift_ms = 0
         self.is_listening = False                    # members of an existing cluster may still call
         self.claimed_by = ""                         # the one that knows this address as a member's
         self.may_found_alone = True                  # even without data
@@ -219,4 +222,6 @@ class Founding:
         document = found(self.members(), partitions, replication, self.place, distinct,
                          self.databases if self.has_data else databases, cluster_version,
                          [*ports, (self.me.node_id, shared_port)])
+        if self.has_data and self.shift_ms and cluster_version >= CLOCK_SETTING:
+            document = replace(document, clock=ClockSetting(self.shift_ms))
         return copied_from(document, document.indices[self.me.node_id]) if self.has_data else document

@@ -73,16 +73,19 @@ cdef class Timekeeper:
         """`time`, for Python."""
         return self.time(wall_ms, monotonic_ms)
 
-    def heard(self, int member, clock_ms, monotonic_ms):
+    def heard(self, int member, clock_ms, monotonic_ms, shift_ms=0):
         """What a member's clock shows, and when that was heard. Returns whether the correction changed, or
-        the time is agreed now."""
+        the time is agreed now. A system clock that is right needs the correction `shift_ms`."""
         if member == self.me:
             return False
         if self.is_newer(self.heard_of[member], clock_ms, monotonic_ms, OLD_MS):
             self.heard_of[member] = (clock_ms - monotonic_ms, monotonic_ms)
         if self.is_newer(self.heard_lately.get(member), clock_ms, monotonic_ms, RECENT_MS):
             self.heard_lately[member] = (clock_ms - monotonic_ms, monotonic_ms)
-        return self.judge(self.offset_ms + monotonic_ms, monotonic_ms)
+        self.correction_ms -= shift_ms
+        has_changed = self.judge(self.offset_ms + monotonic_ms + shift_ms, monotonic_ms)
+        self.correction_ms += shift_ms
+        return has_changed
 
     def is_newer(self, known, clock_ms, monotonic_ms, old_ms):
         """Whether that says more about a member's clock than what is known."""

@@ -8,7 +8,8 @@
      "target": {partition: [replica, ...]},      where they shall be, if that is elsewhere
      "databases": [number, ...],                 as databases.py has them; only if some are whole, in format 3
      "cluster_version": 2,                       only if it is above 1, in format 4
-     "shared_ports": [[number, port], ...]}      only if some members are `processes`, from version 6 on
+     "shared_ports": [[number, port], ...],      only if some members are `processes`, from version 6 on
+     "clock": [shift_ms, due_ms]}                as in clock_setting.py; only if one of them is not 0
 
 It is one immutable value; a change makes another one with the next epoch. The first document is computed
 by each founder for itself (`found`), so it must come out equal from the same members in any order:
@@ -33,6 +34,7 @@ from mmh3 import hash64
 
 from cluster.placement.assignment import AT_REST, FILLED, Assignment, at_rest
 from cluster.placement.claim import claim
+from cluster.placement.clock_setting import NO_STEP, ClockSetting
 from cluster.placement.cluster_version import COPIES_ON_ONE_MACHINE, FIRST, NEWEST
 from cluster.placement.copies import machines_of, shortage
 from cluster.placement.databases import SPREAD, check_databases
@@ -78,6 +80,7 @@ class Document:
     databases: tuple = SPREAD          # the physical number of each
     cluster_version: int = FIRST
     shared_ports: tuple = ()           # (number, port) of each process of a server, ascending
+    clock: ClockSetting = NO_STEP
 
     @cached_property
     def json(self):
@@ -87,7 +90,8 @@ class Document:
         version = {} if self.cluster_version == FIRST else {
             "format": FORMAT_WITH_VERSION, "cluster_version": self.cluster_version}
         ports = {"shared_ports": self.shared_ports} if self.shared_ports else {}
-        return json.dumps(databases | version | ports | {
+        clock = {} if self.clock == NO_STEP else {"clock": self.clock}
+        return json.dumps(databases | version | ports | clock | {
             "epoch": self.epoch, "cluster_id": self.cluster_id, "partitions": self.partitions,
             "replication": self.replication, "distinct_servers": self.distinct_servers, "voters": self.voters,
             "members": [fields_of(member) | standing._asdict()
@@ -272,7 +276,7 @@ def document_in(fields):
         members=tuple([Member(**row) for row in rows]), standings=standings,
         voters=tuple([(number, disk) for number, disk in fields["voters"]]), assignments=assignments,
         target=target, databases=tuple(fields.get("databases", SPREAD)),
-        cluster_version=fields.get("cluster_version", FIRST),
+        cluster_version=fields.get("cluster_version", FIRST), clock=ClockSetting(*fields.get("clock", ())),
         shared_ports=tuple([(number, port) for number, port in fields.get("shared_ports", ())]))
 
 
@@ -302,6 +306,7 @@ def checked(document):
          f"this release knows the cluster versions {FIRST} to {NEWEST}")
     need(is_number(document.partitions, 1, SLOTS) and not document.partitions & (document.partitions - 1),
          f"partitions must be a power of two, 1 to {SLOTS}")
+    need(document.clock.is_valid, "clock")
     need(type(document.distinct_servers) is bool, "distinct_servers")
     check_databases(document.databases, document.partitions)
     check_replication(document.replication)

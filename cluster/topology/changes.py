@@ -232,6 +232,11 @@ def upgraded(document, version, promisers, shared_ports=()):
     return claimed(document, **fields) if is_exposed(following) else following
 
 
+def with_clock(document, setting):
+    """With another ClockSetting, unless that is None."""
+    return None if setting in (None, document.clock) else following_of(document, clock=setting)
+
+
 def recovered(document, dead):
     """For somebody who knows that these members never come back, most of the voters among them: nobody has
     decided this. The epoch leaves room for what they may have decided last."""

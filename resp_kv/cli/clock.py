@@ -7,12 +7,16 @@ then on wins.
 
 import os
 import time
+from contextlib import suppress
 from datetime import UTC, datetime
 
+from cluster.placement.document import DocumentError, from_json
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.files.data_folders import check_own
 from resp_kv.cli.files.healing_note import Healing, last_healing, note_healing
 from resp_kv.cli.output import say, shell_word, tell
+from resp_kv.shell.durable_file import read_file
+from resp_kv.shell.lone_time import stored_setting
 from resp_kv.shell.rollback.restored import mark_if_checkpoint
 from resp_kv.shell.storage.keeping_disk import KeepingDisk
 
@@ -21,7 +25,7 @@ DOCUMENT = "cluster.json"
 
 def show(directory, now_ms=None, as_json=False):
     """Prints how much lies in the future."""
-    count, greatest = _counted(directory, _moment(None, now_ms))
+    count, greatest = _counted(directory, now_ms or _store_time_ms(directory))
     verdict = "nothing is from the future" if not count else (
         f"{count} entries are from the future. When the clocks are right, stop every node of the cluster, "
         f"then run resp-kv clock {shell_word(directory)} --heal now")
@@ -31,7 +35,7 @@ def show(directory, now_ms=None, as_json=False):
 
 def heal(directory, moment=None, now_ms=None, as_json=False):
     """Brings it back to just after a moment, Unix milliseconds or "now"; prints what to run elsewhere."""
-    now_ms = now_ms or int(time.time() * 1000)
+    now_ms = now_ms or _store_time_ms(directory)
     moment_ms = _moment(moment, now_ms)
     count, greatest = _counted(directory, moment_ms)
     begun = last_healing(directory)
@@ -49,6 +53,17 @@ def heal(directory, moment=None, now_ms=None, as_json=False):
     if not as_json and os.path.exists(os.path.join(directory, DOCUMENT)):
         say("before any node starts, run on each of the others, with this number: "
               f"resp-kv clock DIRECTORY --heal {moment_ms}")
+
+
+def _store_time_ms(directory):
+    """The time that a node would start with, which is ahead of the system clock after a step back."""
+    check_own(directory)
+    with _failures():
+        text = read_file(os.path.join(directory, DOCUMENT))
+        setting = stored_setting(str(directory))
+    with suppress(DocumentError):          # a document that cannot be read is too old for a shift, or lost
+        setting = from_json(text).clock if text else setting
+    return int(time.time() * 1000) + setting.shift_ms
 
 
 def _restamped(directory, moment_ms):
@@ -92,7 +107,6 @@ def _counted(directory, moment_ms):
 
 
 def _moment(text, now_ms):
-    now_ms = now_ms or int(time.time() * 1000)
     if text in (None, "now"):
         return now_ms
     if not text.isdigit() or not 0 < int(text) <= now_ms:

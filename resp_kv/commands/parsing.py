@@ -5,6 +5,7 @@ order, because clients and tests look for it: a handler checks its words in the 
 Redis command of that name does.
 """
 
+from cluster.versions.unix_time import stored_deadline
 from resp_kv.errors import CommandError, NotAnInteger
 from resp_kv.resp.integers import integer_or_none
 
@@ -70,10 +71,10 @@ def deadline(client, text, *, seconds, absolute, name):
         raise invalid_expire_time(name)
     when_ms = number * 1000 if seconds else number
     if not absolute:
-        when_ms += client.node.now_ms
+        when_ms += client.node.unix_ms
     if when_ms > INT64_MAX:
         raise invalid_expire_time(name)
-    return when_ms
+    return stored_deadline(client.node.clock, when_ms)
 
 
 def chosen_deadline(client, expire, name):

@@ -74,4 +74,4 @@ def note(client, reason, context, what, username):
     while real is not None and getattr(real, "home", real) is not real:
         real = real.home
     if real is not None:
-        node.users.refusals.note(reason, context, what, username, line_of(real), node.now_ms)
+        node.users.refusals.note(reason, context, what, username, line_of(real), node.unix_ms)

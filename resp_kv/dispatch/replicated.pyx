@@ -19,6 +19,7 @@ from cluster.quorum.plan cimport Plan
 from cluster.storage.database cimport Database
 from cluster.storage.store cimport Span
 from cluster.versions.hlc cimport Clock
+from cluster.versions.unix_time cimport stored_deadline, unix_now
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 from posix.strings cimport strncasecmp
 from resp_kv.commands.call cimport DONE, MUST_WAIT
@@ -421,11 +422,12 @@ cdef int start_plain(Connection c, Pipeline pipeline, Command row, const Version
     cdef int64_t deadline_ms
     cdef int outcome
     cdef Py_ssize_t owed = c.replies.count
-    cdef int64_t now_ms = <int64_t>c.keyspace.shared.clock.now_ms
+    cdef int64_t now_ms
     if not row.is_write:
         outcome = pipeline.get(c.keyspace.database, v[1].text, v[1].size, c.reads_one_replica,
                                AS_VALUE if words == NULL else AS_VERSIONS)
     else:
+        now_ms = unix_now(c.keyspace.shared.clock)
         value = (plain_value(v, c.argc, now_ms, &deadline_ms) if words == NULL
                  else versioned_value(v, words.expiry_at, now_ms, &deadline_ms))
         if value == NULL:
@@ -433,7 +435,8 @@ cdef int start_plain(Connection c, Pipeline pipeline, Command row, const Version
         if not c.traffic.has_room(c.keyspace.shared.store, c.keyspace.database, c.parser.used):
             return wait(c, WAIT_ROOM)
         outcome = pipeline.set(c.keyspace.database, v[1].text, v[1].size, value.text, value.size,
-                               <uint64_t>deadline_ms, AS_OK if words == NULL else AS_CONTEXT)
+                               <uint64_t>stored_deadline(c.keyspace.shared.clock, deadline_ms),
+                               AS_OK if words == NULL else AS_CONTEXT)
     if outcome == HELD_BACK:
         return wait(c, WAIT_REPLICAS)
     if outcome != BEGUN:

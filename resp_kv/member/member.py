@@ -203,9 +203,10 @@ class LocalMember:
             self.router.masters_changed()
 
     def on_clock_changed(self) -> None:
-        """The time is agreed on or was corrected, so this node may serve from now on. After a suspend, its
-        clients wait until it knows the time."""
-        self.node.await_time(self.cluster_node.clock_jumps.is_waking)
+        """The time is agreed on or was corrected, so this node may serve from now on. After a suspend or
+        a step, its clients wait until it knows the time."""
+        self.node.now_ms = self.env.clock.now_ms           # commands may follow in the same turn
+        self.node.await_time(self.cluster_node.clock_jumps.is_in_doubt)
         self.heartbeats.update_soon()
 
     def on_halt(self) -> None:

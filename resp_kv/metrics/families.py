@@ -236,7 +236,7 @@ def cluster(view):
     yield single("copies_wanted", redundancy.wanted)
     yield single("copies_available", available_copies(view.document, view.down, view.behind()))
     yield single("partitions_to_move", len(view.document.unsettled))
-    yield single("clock_correction_seconds", view.timekeeper.correction_ms / 1000)
+    yield single("clock_correction_seconds", -view.cluster_node.clock_jumps.astray_ms / 1000)
     yield single("halted", bool(view.coordinator.env.broken_invariant))
     numbers = view.coordinator.stats()
     for field, name in COORDINATOR_COUNTERS:

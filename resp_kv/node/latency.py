@@ -31,7 +31,7 @@ class Event:
 
 
 class LatencyMonitor:
-    """`clock.now_ms` is the wall clock; `events` maps an event's name to its Event."""
+    """`clock.unix_ms` is the wall clock; `events` maps an event's name to its Event."""
 
     def __init__(self, config, clock):
         self.config, self.clock = config, clock
@@ -49,7 +49,7 @@ class LatencyMonitor:
             if len(self.events) >= EVENTS_MAX:
                 return
             self.events[event] = Event()
-        self.events[event].note(self.clock.now_ms // 1000, int(ms))
+        self.events[event].note(self.clock.unix_ms // 1000, int(ms))
 
     def note_command(self, usec, waits):
         """Note a slow command, and each of its waits as an event such as wait-replica."""

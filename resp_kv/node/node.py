@@ -10,6 +10,7 @@ import time
 
 import resp_kv
 from cluster.placement.cluster_version import NEWEST, OLDEST
+from cluster.versions.unix_time import unix_moment
 from resp_kv.config.addresses import bus_port, client_port
 from resp_kv.config.budgets import CAPS
 from resp_kv.messages.observers import Observers
@@ -42,14 +43,14 @@ class Node(Running):
     `clients` maps client id to Connection.
 
     node_id   40 hex digits, kept with the data       run_id   40 hex digits, new at every start
-    wall_ns   the clock behind TIME alone, finer than now_ms and otherwise the same
+    wall_ns   the clock behind TIME alone, finer than unix_ms and otherwise the same
     """
 
     def __init__(self, config, keyspaces, commands, *, node_id, run_id, now_ms, host=None, traffic=None,
                  wall_ns=time.time_ns, monotonic_ms=None):
         self.config, self.keyspaces, self.host = config, keyspaces, host or Host()
         self.node_id, self.run_id = node_id, run_id
-        self.now_ms = now_ms
+        self.now_ms, self.clock = now_ms, keyspaces[0].shared.clock
         self.monotonic_ms = self.started_ms = now_ms if monotonic_ms is None else monotonic_ms
         self.wall_ns = wall_ns
         self.version = resp_kv.__version__
@@ -177,6 +178,11 @@ class Node(Running):
         exchange()
         self.atomicity.change_file(self.save_databases, exchange, self.host)
 
+    @property
+    def unix_ms(self):
+        """The time that clients see. `now_ms` is the store's."""
+        return unix_moment(self.clock, self.now_ms)
+
     def save_databases(self):
         self.host.database_map_changed([keyspace.database for keyspace in self.keyspaces])
 
@@ -223,7 +229,7 @@ class Node(Running):
         if (TRACE_USEC if is_exec else 0) <= slow_usec <= usec and (
                 is_exec or "skip_slowlog" not in row.flags):
             keys = args[1:] if is_exec else row.keys_of(list(args))
-            self.slowlog.note(self.now_ms // 1000, usec, args[:1] if is_exec else args, client,
+            self.slowlog.note(self.unix_ms // 1000, usec, args[:1] if is_exec else args, client,
                               key=keys[0] if keys else None, level=level, run_usec=run_usec, waits=waits)
         self.latency.note_command(usec, waits)
 

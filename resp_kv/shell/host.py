@@ -160,7 +160,7 @@ class ServerHost(Host):
     def last_save_ms(self):
         """By the time that this node goes by now, which may have been corrected since."""
         node = self.server.node
-        return node.now_ms - (node.monotonic_ms - self.saved_ms)
+        return node.unix_ms - (node.monotonic_ms - self.saved_ms)
 
     @property
     def saving(self):

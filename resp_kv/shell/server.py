@@ -23,7 +23,7 @@ from cluster.placement.document import DocumentError
 from cluster.storage.keyspace import Keyspace
 from cluster.storage.shared import Shared
 from cluster.storage.zones import OWN_RECORDS
-from cluster.versions.hlc import Clock
+from cluster.versions.unix_time import UnixClock
 from engine import Engine
 from engine.errors import DamagedFile, EngineError
 from resp_kv import __version__, commands
@@ -48,10 +48,12 @@ from resp_kv.shell.folder_version import has_topology, is_older
 from resp_kv.shell.host import RESTART, ServerHost, written
 from resp_kv.shell.identity import Identity, IdentityError
 from resp_kv.shell.library_file import LibraryFile
+from resp_kv.shell.lone_time import LoneTime
 from resp_kv.shell.member_folder import refuse_member
 from resp_kv.shell.memory import make_threads_frugal, settle_memory
 from resp_kv.shell.periodic import until_next
 from resp_kv.shell.preflight import CannotStart, bind_to_path, bound, cannot_listen
+from resp_kv.shell.reached_time import ReachedTime
 from resp_kv.shell.rollback.restored import mark_if_checkpoint
 from resp_kv.shell.signals import Signals
 from resp_kv.shell.sizing.governor import Governor
@@ -255,9 +257,10 @@ class Server:
             self.engine, self.directory, self.config.get("cluster-whole-databases"),
             self.config.get("cluster-partitions")))
         store.damage.around(partial(migrate_items, self.engine, self.identity.actor))
-        now_ms = int(time.time() * 1000)
         alone = not self.config.get("cluster-enabled")
-        self.clock = Clock(now_ms, drift_ms_max=self.config.get("max-clock-drift"), agreed=alone)
+        self.clock = UnixClock(int(time.time() * 1000), drift_ms_max=self.config.get("max-clock-drift"),
+                               agreed=alone)
+        self.lone_time = LoneTime(self.directory, self.clock, store, self.loop) if alone else None
         set_aside.finish(self.directory, store, self.clock, self.identity)
         if alone:
             self.clock.recover(self.engine.greatest_hlc)
@@ -271,7 +274,7 @@ class Server:
                      for i in range(self.config.get("databases"))]
         table = commands.load()
         self.node = Node(self.config, keyspaces, table, node_id=self.identity.node_id,
-                         run_id=secrets.token_hex(20), now_ms=now_ms, host=ServerHost(self),
+                         run_id=secrets.token_hex(20), now_ms=self.clock.now_ms, host=ServerHost(self),
                          wall_ns=self.wall_ns, monotonic_ms=time.monotonic_ns() // 1_000_000)
         if self.place is not None:
             from resp_kv.shell.processes.group import ProcessGroup  # it takes memory
@@ -283,6 +286,8 @@ class Server:
             step_threads=1 + self.config.get("compaction-threads"))
         self.driver = Driver(self.node, store, self.clock, self.node.traffic, CommandIndex(table),
                              self.loop, self.background)
+        if self.lone_time is not None:
+            self.lone_time.attach(self.driver)
         self.driver.brief_wait = disk.gauge.brief_wait
         self.background.driver, self.background.meet_damage = self.driver, store.damage.meet
         self.engine.workplace.run_soon = self.background.run_soon
@@ -307,6 +312,8 @@ class Server:
 
             self.cluster = ClusterShell(self, store, shared)
             self.cluster.open(recovered_sequence)
+        system_time = self.lone_time.system_time if alone else self.cluster.cluster_node.clock_jumps
+        self.reached_time = ReachedTime(self.directory, system_time, self.engine, self.node.traffic)
         parts = {} if self.cluster is None else self.cluster.cluster_node.repairer.parts
         self.summaries = Summaries(store, parts, self.census.now_ms)
         self.summaries.load()
@@ -320,7 +327,7 @@ class Server:
     def wall_ns(self):
         """The system clock, set right by what most nodes of the cluster say."""
         keeper = self.driver.timekeeper
-        return time.time_ns() + (keeper.correction_ms * 1_000_000 if keeper is not None else 0)
+        return time.time_ns() + (keeper.correction_ms - self.clock.offset_ms) * 1_000_000
 
     def follow_config(self, shared):
         def set_sync(policy):
@@ -551,6 +558,7 @@ class Server:
         if self.processes is not None:
             self.processes.tick()
         self.expiry.tick()
+        self.reached_time.tick()
         self.census.maintain()
         if node.pause_mode is not None and now_ms >= node.pause_until_ms:
             node.unpause()
@@ -643,6 +651,8 @@ class Server:
             self.processes.end()
         if self.dumps is not None:
             await self.dumps.source.stop()
+        if self.lone_time is not None:
+            self.lone_time.stop()
         self.walker.stop()
         self.reclaimer.stop()
         self.scrub.stop()
@@ -660,6 +670,7 @@ class Server:
                 self.background.on_failed_fsync()
             log.error("could not flush everything: %s; the log keeps it for the next start", error)
             self.status = 1
+        self.reached_time.stop()
         self.engine.close()
         self.remove_files()
         log.info("stopped")

@@ -1,17 +1,20 @@
 """The system clock of one of three nodes is set wrong, and right again: clients notice nothing. Jumps
-that all clocks share have a test at the end, and the simulator's scenario `clocks`.
+that all clocks share have tests at the end, and the simulator's scenario `clocks`.
 """
 
+import struct
 import time
 
 import pytest
 
 from cluster.members.clock_jumps import FILE
+from cluster.members.system_time import FILE as REACHED_FILE
+from resp_kv.cli.backups.points import written
 from resp_kv.shell.durable_file import read_file
 from tests.e2e import forking
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.load import Load
-from tests.e2e.server import eventually
+from tests.e2e.server import Node, eventually
 from tests.e2e.shifted_clock import Clock
 
 pytestmark = pytest.mark.slow
@@ -98,6 +101,107 @@ def test_all_sleep_and_are_then_stepped(tmp_path, clock):
         assert cluster[0].client().get("today") == b"1"
         said = forking.run("status", "--json", "--at", f"127.0.0.1:{cluster[0].port}")
         assert "(2.0 h) ahead of the cluster's time, which will follow" in said.stdout, said
+
+
+def test_all_are_set_back_while_they_run_and_while_they_are_stopped(tmp_path, clock):
+    with Cluster(tmp_path, *FEW_PARTITIONS, start=False) as cluster:
+        restart(cluster, clock)
+        let_key_expire(cluster[0].client())
+        clock.shift(-HOUR_MS)
+        assert cluster[0].client().set("login", 1, pxat=unix_ms(-HOUR_MS) + 600_000)
+        eventually(lambda: all(node.client().info("cluster")["clock_shift_ms"] for node in cluster.nodes))
+        check_time(cluster.nodes, -HOUR_MS)
+        for node in cluster.nodes:
+            assert node.stop() == 0
+        clock.shift(-3 * HOUR_MS)
+        restart(cluster, clock)
+        eventually(lambda: all(node.client().info("cluster")["clock_shift_ms"] > 2 * HOUR_MS
+                               for node in cluster.nodes))
+        check_time(cluster.nodes, -3 * HOUR_MS)
+        assert [correction_ms(node) for node in cluster.nodes] == pytest.approx([0] * 3, abs=500)
+
+
+def test_a_single_node_follows_steps_in_the_same_way(tmp_path, clock):
+    node = Node(tmp_path)
+    node.start(env=clock.environment)
+    try:
+        let_key_expire(node.client())
+        node.client().set("login", 1, ex=600)
+        for shift_ms, stop in (-HOUR_MS, node.kill), (2 * HOUR_MS, node.kill), (-HOUR_MS, node.stop):
+            clock.shift(shift_ms)
+            check_time([node], shift_ms)
+            stop()
+            node.start(env=clock.environment)
+            check_time([node], shift_ms)
+        let_key_expire(node.client(), ttl_ms=1500)
+        seen_ms = int(node.client().execute_command("KV.CLOCK")[b"time-ms"]) + HOUR_MS
+        eventually(lambda: node.client().ping() and int(read_file(node.data / REACHED_FILE)) > seen_ms)
+        node.kill()
+        clock.shift(-3 * HOUR_MS)
+        node.start(env=clock.environment)
+        check_time([node], -3 * HOUR_MS)
+        check_dump_and_backup(node, tmp_path, -3 * HOUR_MS)
+    finally:
+        node.kill()
+
+
+def test_a_cluster_takes_over_the_shift_of_a_single_node(tmp_path, clock):
+    with Cluster(tmp_path, *FEW_PARTITIONS, start=False) as cluster:
+        single = Node(cluster[0].folder)
+        single.start(env=clock.environment)
+        try:
+            let_key_expire(single.client())
+            clock.shift(-HOUR_MS)
+            single.client().set("login", 1, ex=600)
+        finally:
+            single.stop()
+        restart(cluster, clock)
+        check_time(cluster.nodes, -HOUR_MS)
+
+
+def unix_ms(shift_ms):
+    return time.time_ns() // 1_000_000 + shift_ms
+
+
+def let_key_expire(client, ttl_ms=1):
+    client.set("expired", 1, px=ttl_ms)
+    eventually(lambda: client.get("expired") is None)
+
+
+def check_time(nodes, shift_ms):
+    deadline_ms = unix_ms(shift_ms) + 300_000
+    nodes[0].client().set("dated", 1, pxat=deadline_ms)
+    for client in [node.client() for node in nodes]:
+        assert near(client.time()[0] * 1000, unix_ms(shift_ms), 60_000)
+        assert client.pexpiretime("dated") == deadline_ms and near(client.pttl("dated"), 300_000, 60_000)
+        assert client.get("expired") is None and 400 < client.ttl("login") <= 601
+
+
+def check_dump_and_backup(node, folder, shift_ms):
+    def run(*words):
+        done = forking.run(*map(str, words))
+        assert done.returncode == 0, done
+        return done.stdout
+
+    client, at = node.client(), f"127.0.0.1:{node.port}"
+    client.hset("hash", "field", 1)
+    client.execute_command("HPEXPIREAT", "hash", unix_ms(0) + HOUR_MS, "FIELDS", 1, "field")
+    client.set("dated", 1, pxat=unix_ms(0) + HOUR_MS)
+    run("export", "--from", f"redis://{at}", folder / "dump.rdb")
+    dump = (folder / "dump.rdb").read_bytes()
+    [field_ms] = client.execute_command("HPEXPIRETIME", "hash", "FIELDS", 1, "field")
+    assert struct.pack("<q", client.pexpiretime("dated")) in dump and struct.pack("<q", field_ms) in dump
+
+    client.config_set("log-keep-bytes", "1gb")
+    run("backup", "--at", at, folder / "backups")
+    client.set("dated", "good")
+    good_ms = client.execute_command("KV.CLOCK")[b"time-ms"]
+    eventually(lambda: client.execute_command("KV.CLOCK")[b"time-ms"] > good_ms + 1)
+    client.set("dated", "bad")
+    run("backup", "--at", at, folder / "backups")
+    assert near(good_ms, unix_ms(shift_ms), 60_000)
+    run("restore", folder / "backups", "--time", written(good_ms), "--to", f"redis://{at}", "--key", "dated")
+    assert client.get("dated") == b"good"
 
 
 def restart(cluster, clock):

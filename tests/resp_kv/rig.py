@@ -13,7 +13,7 @@ import pytest
 
 from cluster.storage.keyspace import Keyspace
 from cluster.storage.shared import Shared
-from cluster.versions.hlc import Clock
+from cluster.versions.unix_time import UnixClock
 from engine import Engine
 from resp_kv import commands
 from resp_kv.commands.index import CommandIndex
@@ -67,7 +67,7 @@ class Rig:
         self.config = Config(STRICT_LIMIT | settings)
         options = replace(engine_options(self.config), log_reserve_bytes=LOG_RESERVE_BYTES)
         self.engine = Engine.open(str(directory), options, START_MS, disk)
-        self.clock = Clock(START_MS)
+        self.clock = UnixClock(START_MS)
         self.clock.recover(self.engine.greatest_hlc)
         self.engine.schedule.writes_supersede = True
         self.store = EngineStore(self.engine)

@@ -33,4 +33,4 @@ def test_commands_refuse_an_unknown_tag(rig):
 
 def test_sync_does_not_take_an_unknown_tag_for_a_hash():
     with pytest.raises(UnknownType, match=UNKNOWN):
-        content_of(SimpleNamespace(tag=Future.tag, is_large=False, packed=dict))
+        content_of(SimpleNamespace(tag=Future.tag, is_large=False, packed=dict), None)

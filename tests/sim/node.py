@@ -18,6 +18,7 @@ from cluster.environment import Environment
 from cluster.leases.limit import FILE as LEASE_LIMIT_FILE
 from cluster.members import membership
 from cluster.members.clock_jumps import FILE as CLOCK_STEP_FILE
+from cluster.members.system_time import FILE as CLOCK_REACHED_FILE
 from cluster.node import ClusterNode, Options
 from cluster.placement.keys import HINTS_FIRST
 from cluster.repair.anti_entropy import Options as RepairOptions
@@ -56,13 +57,14 @@ class Node(Environment, membership.Events):
     __slots__ = ("world", "loop", "machine", "engine", "number", "generation", "chance", "inbox", "frames",
                  "answers", "replies", "waking", "stopped", "syncing", "stepped", "whole",
                  "coordinator", "members", "receiver", "repairer", "unhurried")
+    clock_class = Clock
 
     def __init__(self, world, machine, engine):
         self.world, self.machine, self.engine = world, machine, engine
         self.number, self.generation = machine.number, machine.generation
         self.random = world.stream(f"node {self.number} generation {self.generation}")
         self.loop, self.chance = world.loop, self.random.random
-        self.clock = Clock(machine.wall_ms(), agreed=False)
+        self.clock = self.clock_class(machine.wall_ms(), agreed=False)
         self.store = (PromiseStore if world.options.always else EngineStore)(engine)
         if machine.emptied:
             self.note_lost_disk()
@@ -91,6 +93,7 @@ class Node(Environment, membership.Events):
             gossip=membership.Options(period_ms=options.gossip_ms), events=self,
             lease_limit=self.machine.files.get(LEASE_LIMIT_FILE),
             clock_step=self.machine.files.get(CLOCK_STEP_FILE),
+            clock_reached=self.machine.files.get(CLOCK_REACHED_FILE),
             is_suspect=self.machine.is_suspect and self.world.canary.suspects())
         self.replica, self.coordinator = self.whole.replica, self.whole.coordinator
         self.use_centre_relay(self.coordinator.roster.centre_relay)

@@ -26,6 +26,7 @@ class NodeCopy:
         self.is_member = bool(member)
         self.document = None               # of a member, from the cut on
         self.moment_ms, self.files = 0, []
+        self.shift_ms = 0                  # of the store's time from Unix time
         self.sock = None                   # of the latest request
 
     def connected(self):
@@ -54,7 +55,7 @@ class NodeCopy:
         with self.connected() as node:
             self.note_incomplete(node)
             started = node.ask("KV.BACKUP", "START", 0)
-        self.moment_ms = started["moment-ms"]
+        self.moment_ms, self.shift_ms = started["moment-ms"], started.get("shift-ms", 0)
         if "hlc" not in started:
             raise Failure(f"{self.address} runs an older resp-kv: update it, or back up with its version")
         return started["hlc"]

@@ -37,10 +37,11 @@ from resp_kv.cli.backups.manifest import (
 )
 from resp_kv.cli.backups.target import Stored, Target, same_source
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
+from resp_kv.shell.lone_time import FILE as CLOCK_SETTING_FILE
 from resp_kv.shell.storage.own_files import HOLDINGS_FILE
 
 # From the later backup: a generation or a ballot must not be used twice.
-LATEST = (IDENTITY_FILE, VOTES_FILE, DOCUMENT_FILE)
+LATEST = (IDENTITY_FILE, VOTES_FILE, DOCUMENT_FILE, CLOCK_SETTING_FILE)
 TOPOLOGY_CHANGED = "the cluster's members or partitions changed between the two backups"
 
 

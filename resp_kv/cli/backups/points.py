@@ -55,7 +55,7 @@ def row_of(backup: Backup, period: Period | None) -> dict[str, Any]:
     covered = period if period and not period.hindrance else None
     return {"name": backup["name"], "nodes": addresses_of(backup["nodes"]),
             "bytes": bytes_of(backup["nodes"]),
-            "any_time_since": written(covered.since_ms) if covered else None,
+            "any_time_since": written(covered.since_ms - backup.get("shift_ms", 0)) if covered else None,
             "missing": addresses_of(absent_from(backup)),
             "missing_in_period": addresses_of(covered.absent) if covered else [],
             "not_covered": period.hindrance if period and not covered else None}
@@ -120,12 +120,13 @@ def at_time(target, time_ms, name):
     """Of the cluster that has the backup of this name."""
     backups = next(backups for backups in by_cluster(with_documents(target))
                    if any(backup["name"] == name for backup in backups))
-    earlier = [backup for backup in backups if backup["moment_ms"] < time_ms]
-    later = [backup for backup in backups if backup["moment_ms"] >= time_ms]
+    moment_ms = time_ms + backups[-1].get("shift_ms", 0)       # in the store's time, which never went back
+    earlier = [backup for backup in backups if backup["moment_ms"] < moment_ms]
+    later = [backup for backup in backups if backup["moment_ms"] >= moment_ms]
     if not later:
         raise Failure(f"{written(time_ms)} is after the last backup, {backups[-1]['name']}. Run resp-kv "
                       "backup now: it fetches the log since then")
-    if later[0]["moment_ms"] == time_ms:
+    if later[0]["moment_ms"] == moment_ms:
         return point_of(later[0])
     after = next((backup for backup in later if predecessors(earlier, backup)), None)
     if after is None:
@@ -138,7 +139,7 @@ def at_time(target, time_ms, name):
     if period.hindrance:
         raise Failure(f"{written(time_ms)} cannot be restored: {period.hindrance}. The backup before it is "
                       f"--name {period.before['name']}")
-    return point_in(period, written(time_ms), time_ms << 16 | 0xFFFF)
+    return point_in(period, written(time_ms), moment_ms << 16 | 0xFFFF)
 
 
 def parsed_ms(text):

@@ -112,6 +112,8 @@ def take(target, found, password, keep):
                 nodes = each(lambda copy: copy.store(target, known, advance))
             claim.renew()
             taken = facts | {"moment_ms": hlc >> 16, "hlc": hlc, "nodes": nodes, "absent": absent}
+            if shift_ms := max(copy.shift_ms for copy in copies):
+                taken["shift_ms"] = shift_ms
             target.write(name, taken)
         gone = surplus([*earlier, taken | {"name": name}], keep)
         if keep:

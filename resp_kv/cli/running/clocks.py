@@ -43,18 +43,16 @@ def largest_group(leads_ms: Mapping[str, int], told: Told) -> list[str]:
 def about_shared_step(sharers: Told, lead_ms: int, member_count: int) -> str:
     subject = "clocks of {} are" if len(sharers) > 1 else "clock of {} is"
     fact = f"the system {subject.format(', '.join(sharers))} {offset(lead_ms)} the cluster's time"
-    if lead_ms < 0 and member_count == 1:
-        return f"{fact}, which never goes back. If that clock is right, restart the node; if not, correct it"
     if lead_ms < 0:
-        return (f"{fact}, which never goes back. If those clocks are wrong, correct them before you restart "
-                f"nodes. If they are right, stop all nodes, and either wait for that long or run {HEALING}")
+        return (f"{fact}, which follows a step back only from cluster version 6. If those clocks are wrong, "
+                "correct them. If they are right, run `resp-kv cluster upgrade` before you restart nodes")
     steady_ms = [int(info["clock_steady_ms"]) for info in sharers.values() if "clock_steady_ms" in info]
     if 2 * len(steady_ms) <= member_count:
         return (f"{fact}, and nodes before 0.6.0 do not follow such a step. If those clocks are wrong, set "
                 "them back. If they are right, upgrade most nodes, or stop all nodes and start them again")
     left_ms = STEADY_MS - sorted(steady_ms, reverse=True)[member_count // 2]
-    return (f"{fact}, which will follow in about {max(1, left_ms // 1000)} s, so that TTLs lose as much. If "
-            "that step was a mistake, set the time back now; if not, wait")
+    return (f"{fact}, which will follow in about {max(1, left_ms // 1000)} s, so that older TTLs lose as "
+            "much. If that step was a mistake, set the time back now; if not, wait")
 
 
 def complaints_about_time(address: str, info: Mapping[str, str], member_count: int) -> Iterator[str]:

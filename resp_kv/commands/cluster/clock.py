@@ -8,6 +8,7 @@ written to in docs/troubleshoot.md.
 """
 
 from cluster.storage.ahead import Ahead
+from cluster.versions.unix_time import unix_moment
 from resp_kv.commands.cluster.servers import lines, time_of
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError
@@ -55,8 +56,8 @@ def shown(client, own, newest_hlc, records_ahead):
     cluster = client.node.cluster
     keeper = cluster.timekeeper if cluster is not None and cluster.ready else None
     return {
-        "time-ms": own.now_ms, "agreed": "yes" if own.agreed else "no",
-        "correction-ms": keeper.correction_ms if keeper is not None else 0,
+        "time-ms": unix_moment(own, own.now_ms), "agreed": "yes" if own.agreed else "no",
+        "correction-ms": 0 if keeper is None else -cluster.cluster_node.clock_jumps.astray_ms,
         "max-clock-drift": own.drift_ms_max,
         "stamped-ahead-ms": max(0, time_of(own.last) - own.now_ms),
         "stored-ahead-ms": max(0, time_of(newest_hlc) - own.now_ms) if records_ahead else 0,

@@ -175,7 +175,7 @@ def acl_log(client, args):
         refusals.clear()
         return OK
     count = max(0, integer(args[2])) if len(args) == 3 else SHOWN_AT_ONCE
-    return [entry_shown(entry, client.node.now_ms) for entry in list(refusals.entries)[:count]]
+    return [entry_shown(entry, client.node.unix_ms) for entry in list(refusals.entries)[:count]]
 
 
 def entry_shown(entry, now_ms):

@@ -5,6 +5,7 @@ Redis reports a key of another type before any mistake in the arguments, except 
 
 from cluster.collections.expiring_hash cimport ExpiringHash, open_expiring
 from cluster.collections.hash cimport Hash
+from cluster.versions.unix_time cimport unix_deadline, unix_moment
 from libc.stdint cimport int64_t, uint64_t
 from resp_kv.commands.call cimport DONE, Call, compiled, count_lookups, word, words
 from resp_kv.commands.hashes.field_options cimport (
@@ -96,6 +97,7 @@ cdef int reply_with_deadlines(Call call, Unit unit) except -1:
     cdef bytes key = word(call, 1)
     cdef list fields
     cdef ExpiringHash hash_
+    cdef int64_t left_ms
     cdef bint exists = call.keyspace.exists(key)
     try:
         fields = trailing_fields(call)
@@ -103,12 +105,13 @@ cdef int reply_with_deadlines(Call call, Unit unit) except -1:
     except WrongType:
         count_lookups(call, exists, 1)
         raise
-    cdef int64_t since_ms = 0 if unit.is_absolute else hash_.now_ms
+    cdef int64_t since_ms = 0 if unit.is_absolute else unix_moment(call.keyspace.shared.clock, hash_.now_ms)
     call.reply.header(c"*", len(fields))
     for field in fields:
         deadline_ms = hash_.deadline(field)
         if deadline_ms:
-            call.reply.integer((<int64_t>deadline_ms - since_ms + unit.ms - 1) // unit.ms)
+            left_ms = unix_deadline(call.keyspace.shared.clock, deadline_ms) - since_ms
+            call.reply.integer((left_ms + unit.ms - 1) // unit.ms)
         else:
             call.reply.integer(NO_FIELD if deadline_ms is None else NO_DEADLINE)
     count_lookups(call, exists, 1)

@@ -4,6 +4,7 @@ Redis words the same mistake differently from one of these commands to the next.
 texts, so they are kept, in the order in which Redis 8 checks.
 """
 
+from cluster.versions.unix_time cimport stored_deadline, unix_now
 from libc.stdint cimport INT32_MAX, INT64_MAX
 from resp_kv.commands.call cimport integer_at, is_option, word
 from resp_kv.resp.numbers cimport parse_integer
@@ -134,12 +135,12 @@ cdef int64_t count_at(Call call, Py_ssize_t at, str error, int64_t count_max) ex
 
 cdef int64_t deadline_at(Call call, Py_ssize_t at, Unit unit, str name) except -1:
     cdef int64_t number = integer_at(call, at)
-    cdef int64_t since_ms = 0 if unit.is_absolute else call.keyspace.shared.clock.now_ms
+    cdef int64_t since_ms = 0 if unit.is_absolute else unix_now(call.keyspace.shared.clock)
     if number < 0:
         raise CommandError("ERR invalid expire time, must be >= 0")
     if number > LAST_MS or number * unit.ms + since_ms > LAST_MS:
         raise invalid_expire_time(name)
-    return number * unit.ms + since_ms
+    return min(stored_deadline(call.keyspace.shared.clock, number * unit.ms + since_ms), LAST_MS)
 
 
 cdef object unknown(Call call, Py_ssize_t at):

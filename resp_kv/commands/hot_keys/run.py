@@ -43,7 +43,7 @@ class Run:
         self.sketches = {metric: Sketch(metric) for metric in options.metrics}
         slots = bytes(map(set(options.slots).__contains__, range(SLOTS))) if options.slots else None
         self.tally = RunTally(list(self.sketches.values()), options.ratio, slots)
-        self.start_time_ms = node.now_ms
+        self.start_time_ms = node.unix_ms
         self.began = self.clocks()
         self.ended: list[int] | None = None
         self.timer = None

@@ -11,6 +11,7 @@ from struct import error as StructError
 
 from cluster.collections.document import Document
 from cluster.collections.expiring_hash import ExpiringHash, replace_with_deadlines
+from cluster.versions.unix_time import stored_deadline, unix_deadline
 from cluster.versions.value_types import HASH, LIST, SET, SORTED_SET
 from resp_kv.commands import parsing
 from resp_kv.commands.hashes.field_options import DEADLINE_MS_MAX
@@ -46,17 +47,18 @@ ITEMS = {                                   # as rdb/content.py describes them
 }
 
 
-def payload_of(value):
+def payload_of(value, clock):
     if isinstance(value, bytes):
         return payload_of_string(value, DUMP_VERSION)
     if isinstance(value, ExpiringHash):
-        fields = [(field, text, value.deadline(field) or 0) for field, text in value.items()]
+        fields = [(field, text, unix_deadline(clock, value.deadline(field) or 0))
+                  for field, text in value.items()]
         return payload_of_items(HASH.name, fields, DUMP_VERSION)
     if items_of := ITEMS.get(value.name):
         return payload_of_items(value.name, items_of(value), DUMP_VERSION)
     if isinstance(value, Document):
         return sealed(written_document(value.text), DUMP_VERSION)
-    return encoded(content_of(value), DUMP_VERSION).payload()
+    return encoded(content_of(value, clock), DUMP_VERSION).payload()
 
 
 def check_string(client, key, size):
@@ -94,7 +96,7 @@ def _collection_in(client, key, kind, reader):
     skip_value(reader, kind, Expansion(bytes_max))
     reader.at = start
     if kind in EXPIRING_READERS:
-        return _checked_fields(list(EXPIRING_READERS[kind](reader)))
+        return _checked_fields(list(EXPIRING_READERS[kind](reader)), client.node.clock)
     if kind not in STREAMS:
         return values.collection(kind, reader, client.keyspace.stamp)
     entries = Expansion(bytes_max)
@@ -104,13 +106,14 @@ def _collection_in(client, key, kind, reader):
         check_pair(client, key, size)
         entries.add(size)
 
-    return stream_in(reader, kind, check_entry)
+    return stream_in(reader, kind, check_entry, client.node.clock)
 
 
-def _checked_fields(fields):
+def _checked_fields(fields, clock):
     if not fields or len({field for field, _, _ in fields}) < len(fields):
         raise StructError
-    return [(field, value, min(deadline_ms, DEADLINE_MS_MAX)) for field, value, deadline_ms in fields]
+    return [(field, value, min(stored_deadline(clock, deadline_ms), DEADLINE_MS_MAX))
+            for field, value, deadline_ms in fields]
 
 
 @payload_command(
@@ -120,7 +123,7 @@ def _checked_fields(fields):
 )
 def dump(client, args):
     value = whole_value(client, args[1])
-    return None if value is None else payload_of(value)
+    return None if value is None else payload_of(value, client.node.clock)
 
 
 class RestoreOptions:
@@ -181,7 +184,8 @@ def restore(client, args):
     value = _value_in(client, key, args[3])
     deadline_ms = life_ms
     if life_ms and not options.absolute:
-        deadline_ms = min(life_ms + client.node.now_ms, parsing.INT64_MAX)
+        deadline_ms = min(life_ms + client.node.unix_ms, parsing.INT64_MAX)
+    deadline_ms = stored_deadline(client.node.clock, deadline_ms)
     if not deadline_ms or deadline_ms > client.node.now_ms:
         if isinstance(value, bytes):
             client.keyspace.put(key, value, deadline_ms, exempt=is_sketch(value))

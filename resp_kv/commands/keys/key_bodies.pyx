@@ -15,6 +15,7 @@ from cluster.versions.head cimport is_head, read_head
 from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state cimport take_shown, unwrap
 from cluster.versions.summary cimport is_summarized
+from cluster.versions.unix_time cimport stored_deadline, unix_deadline, unix_now
 from libc.stdint cimport INT64_MAX
 from resp_kv.commands.call cimport DONE, MUST_WAIT, Call, compiled, count_lookups, integer_at, is_option, word
 from resp_kv.resp.parser cimport Arg
@@ -90,11 +91,11 @@ cdef int type_(Call call) except -1:
 
 
 cdef int ttl(Call call) except -1:
-    return reply_deadline(call, 1000, call.keyspace.shared.clock.now_ms)
+    return reply_deadline(call, 1000, unix_now(call.keyspace.shared.clock))
 
 
 cdef int pttl(Call call) except -1:
-    return reply_deadline(call, 1, call.keyspace.shared.clock.now_ms)
+    return reply_deadline(call, 1, unix_now(call.keyspace.shared.clock))
 
 
 cdef int expiretime(Call call) except -1:
@@ -113,7 +114,7 @@ cdef int reply_deadline(Call call, int64_t unit_ms, int64_t base_ms) except -1:
     if answer == PENDING:
         return MUST_WAIT
     cdef int64_t deadline_ms = deadline_of(&row) if answer == FOUND else 0
-    cdef int64_t left_ms = max(deadline_ms - base_ms, 0)
+    cdef int64_t left_ms = max(unix_deadline(call.keyspace.shared.clock, deadline_ms) - base_ms, 0)
     if deadline_ms == 0:
         call.reply.integer(-1 if answer == FOUND else -2)
     else:
@@ -122,11 +123,11 @@ cdef int reply_deadline(Call call, int64_t unit_ms, int64_t base_ms) except -1:
 
 
 cdef int expire(Call call) except -1:
-    return expire_at(call, 1000, call.keyspace.shared.clock.now_ms, "expire")
+    return expire_at(call, 1000, unix_now(call.keyspace.shared.clock), "expire")
 
 
 cdef int pexpire(Call call) except -1:
-    return expire_at(call, 1, call.keyspace.shared.clock.now_ms, "pexpire")
+    return expire_at(call, 1, unix_now(call.keyspace.shared.clock), "pexpire")
 
 
 cdef int expireat(Call call) except -1:
@@ -145,7 +146,7 @@ cdef int expire_at(Call call, int64_t unit_ms, int64_t base_ms, str name) except
     if (unit_ms > 1 and not -(INT64_MAX // 1000) <= time <= INT64_MAX // 1000) or (
             time * unit_ms > INT64_MAX - base_ms):
         raise invalid_expire_time(name)
-    cdef int64_t deadline_ms = base_ms + time * unit_ms
+    cdef int64_t deadline_ms = stored_deadline(call.keyspace.shared.clock, base_ms + time * unit_ms)
     cdef bint is_past = deadline_ms <= <int64_t>call.keyspace.shared.clock.now_ms
     cdef int answer = find_to_change(call, &row) if conditions or is_past else FOUND
     if answer == FOUND and conditions and not is_allowed(conditions, deadline_of(&row), deadline_ms):

@@ -15,6 +15,7 @@ from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from cluster.errors import NeedsDisk
+from cluster.versions.unix_time import unix_deadline
 from resp_kv.commands import parsing
 from resp_kv.commands.key_access import LOGINS
 from resp_kv.commands.keys.dump import payload_of
@@ -206,9 +207,11 @@ class OwnKeys:
 
     def parcel_of(self, key):
         keyspace, value = self.client.keyspace, whole_value(self.client, key)
-        deadline_ms = keyspace.deadline(key)
-        life_ms = max(1, deadline_ms - self.client.node.now_ms) if deadline_ms > 0 else 0
-        return Parcel(key, keyspace.dot(key), None if value is None else payload_of(value), life_ms)
+        node = self.client.node
+        deadline_ms = unix_deadline(node.clock, keyspace.deadline(key))
+        life_ms = max(1, deadline_ms - node.unix_ms) if deadline_ms > 0 else 0
+        payload = None if value is None else payload_of(value, node.clock)
+        return Parcel(key, keyspace.dot(key), payload, life_ms)
 
     def delete(self, parcel):
         is_same = self.client.keyspace.dot(parcel.key) == parcel.dot

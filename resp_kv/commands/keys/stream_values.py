@@ -5,8 +5,10 @@ never move to disk.
 """
 
 from collections.abc import Callable
+from typing import Any
 
 from cluster.collections.stream import LEAST, Stream
+from cluster.versions.unix_time import stored_moment, unix_moment
 from resp_kv.commands.streams.name_limit import check_copies
 from resp_kv.rdb.content import Content, in_memory
 from resp_kv.rdb.decoding import stream_entries, stream_state
@@ -16,18 +18,19 @@ from resp_kv.rdb.stream_state import Consumer, Counters, Group, PendingEntries, 
 WORD_LENGTH_BYTES = 4
 
 
-def content_of(stream: Stream) -> Content:
+def content_of(stream: Stream, clock: Any) -> Content:
     groups, pending = [], PendingEntries(may_spill=False)
     for number, (name, stored) in enumerate(sorted(stream.groups.items())):
-        consumers = {one.name: Consumer(one.seen_ms, one.active_ms) for one in stored.consumers.values()}
+        consumers = {one.name: Consumer(unix_moment(clock, one.seen_ms), unix_moment(clock, one.active_ms))
+                     for one in stored.consumers.values()}
         groups.append(Group(number, name, stored.last_id, stored.entries_read, consumers))
-        pending.add(groups[-1], [(id, one.consumer.name, one.delivered_ms, one.count)
+        pending.add(groups[-1], [(id, one.consumer.name, unix_moment(clock, one.delivered_ms), one.count)
                                  for id, one in stored.pending.slice(0, len(stored.pending))])
     state = StreamState(stream.last_id, Counters(stream.entries_added, stream.deleted_id), groups, pending)
     return in_memory(Stream.name, stream.entries.slice(0, len(stream)), state)
 
 
-def stream_in(reader: Reader, kind: int, check_entry: Callable[[int], None]) -> Stream:
+def stream_in(reader: Reader, kind: int, check_entry: Callable[[int], None], clock: Any) -> Stream:
     """Return the stream of the RDB type `kind` that a reader stands before. Raises StructError.
 
     `check_entry` gets the size of each entry before it is made: a node names its fields once, so a small
@@ -40,11 +43,11 @@ def stream_in(reader: Reader, kind: int, check_entry: Callable[[int], None]) -> 
     state = stream_state(kind, reader, PendingEntries(may_spill=False))
     stream.set_id(state.last_id, *(state.counters or Counters(len(stream), LEAST)))
     for group in state.groups:
-        _add_group(stream, group, state)
+        _add_group(stream, group, state, clock)
     return stream
 
 
-def _add_group(stream: Stream, group: Group, state: StreamState) -> None:
+def _add_group(stream: Stream, group: Group, state: StreamState, clock: Any) -> None:
     counts = state.pending.counts_by_consumer(group)
     for name, count in (group.name, sum(counts.values())), *counts.items():
         check_copies(name, 0, count)
@@ -53,7 +56,7 @@ def _add_group(stream: Stream, group: Group, state: StreamState) -> None:
     stored = stream.groups[group.name]
     for name, times in group.consumers.items():
         consumer = stream.consumer_named(stored, name)
-        consumer.seen_ms, consumer.active_ms = times
+        consumer.seen_ms, consumer.active_ms = (stored_moment(clock, time_ms) for time_ms in times)
         stream.note_consumer(stored, consumer)
     for id, name, delivered_ms, count in state.pending.of(group):
-        stream.deliver(stored, id, stored.consumers[name], delivered_ms, count)
+        stream.deliver(stored, id, stored.consumers[name], stored_moment(clock, delivered_ms), count)

@@ -35,7 +35,8 @@ def backup(client, args):
     action, host, moment_ms = args[1].upper(), client.node.host, integer(args[2])
     if action == b"START" and len(args) == 3:
         moment_ms, hlc = yield from value_of(host.begin_backup(moment_ms))
-        return {"moment-ms": moment_ms, "hlc": hlc}
+        shift_ms = max(client.node.now_ms - client.node.unix_ms, 0)
+        return {"moment-ms": moment_ms, "hlc": hlc, "shift-ms": shift_ms}
     if action == b"CUT" and len(args) == 4 and integer(args[3]) >= 0:
         first, sequence, files = yield from value_of(host.cut_backup(moment_ms, integer(args[3])))
         return {"first-segment": first, "sequence": sequence, "files": [

@@ -320,7 +320,8 @@ def cluster(node):
     lines += [("cluster_copies", node.cluster.copies), ("cluster_dc", node.cluster.dc)]
     lines += [("cluster_version", node.cluster.version), ("cluster_version_max", node.cluster.upgrade.newest),
               ("cluster_version_promised", node.cluster.upgrade.oldest)]
-    lines += [*coordinator.stats().items(), ("clock_correction_ms", node.cluster.timekeeper.correction_ms)]
+    lines += [*coordinator.stats().items(),
+              ("clock_correction_ms", -node.cluster.cluster_node.clock_jumps.astray_ms)]
     if coordinator.repairer is not None:
         lines += [(f"repair_{name}", number) for name, number in coordinator.repairer.progress().items()]
         lines += transfers(node.cluster)

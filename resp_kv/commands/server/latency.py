@@ -57,7 +57,7 @@ def graph(client, args):
     event = client.node.latency.events.get(name)
     if event is None:
         raise CommandError(f"ERR No samples available for event '{name}'")
-    now_s = client.node.now_ms // 1000
+    now_s = client.node.unix_ms // 1000
     low = min(sample.ms for sample in event.samples)
     lines = [f"{name} - high {event.max_ms} ms, low {low} ms (all time high {event.max_ms} ms)"]
     for sample in event.samples:
@@ -81,7 +81,7 @@ def about_slow_commands(node):
     for main, entries in sorted(by_cause.items(), key=lambda item: -max(one.usec for one in item[1])):
         yield (f"Slow commands that waited for {main.phrase}: {len(entries)}, "
                f"{max(one.usec for one in entries) // 1000} ms at worst, the last "
-               f"{max(0, node.now_ms // 1000 - entries[0].time_s)} s ago. "
+               f"{max(0, node.unix_ms // 1000 - entries[0].time_s)} s ago. "
                f"{REMEDIES.get(main.cause.name, '')}").rstrip()
     if node.slow_calls.left_out:
         yield f"So many commands were slow that the slow log has left out {node.slow_calls.left_out}."

@@ -7,6 +7,7 @@ from cluster.collections.big_endian cimport number_at, put_big_endian
 from cluster.collections.stream cimport LENGTH_BYTES, Stream, own_counter
 from cluster.storage.handles cimport Element, StreamHandle, open_stream
 from cluster.versions.fields cimport Input
+from cluster.versions.unix_time cimport unix_now
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport UINT64_MAX, int64_t, uint64_t
 from libc.string cimport memcpy, strlen
@@ -99,7 +100,7 @@ cdef bytes new_id(Call call, StreamHandle handle, Py_ssize_t index, bytes id, in
     if last_ms == UINT64_MAX and last_id == MOST:
         raise CommandError("ERR The stream has exhausted the last possible ID, unable to add more items")
     if is_option(call, index, b"*"):
-        milliseconds = max(<uint64_t>call.keyspace.shared.clock.now_ms, last_ms + (counter == UINT64_MAX))
+        milliseconds = max(<uint64_t>unix_now(call.keyspace.shared.clock), last_ms + (counter == UINT64_MAX))
         counter = 0 if milliseconds > last_ms else counter + 1
         return id_of(milliseconds, own_counter(counter, rank))
     if id is None:

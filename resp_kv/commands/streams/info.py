@@ -3,6 +3,7 @@
 from functools import partial
 
 from cluster.collections.stream import UNKNOWN, Stream
+from cluster.versions.unix_time import unix_moment
 from resp_kv.commands import parsing
 from resp_kv.commands.help import help_command, wrong_subcommand
 from resp_kv.commands.streams import ids
@@ -59,23 +60,25 @@ def info_stream(client, args):
 
 
 def whole_group(client, stream, group, count):
+    clock = client.node.clock
     pending = group.pending.slice(0, count or len(group.pending))
     return {
         "name": group.name, "last-delivered-id": ids.shown(group.last_id),
         "entries-read": None if group.entries_read == UNKNOWN else group.entries_read,
         "lag": lag(stream, group, client.node.traffic.replicated), "pel-count": len(group.pending),
-        "pending": [[ids.shown(id), each.consumer.name, each.delivered_ms, counter(each.count)]
-                    for id, each in pending],
-        "consumers": [whole_consumer(each, count) for _, each in sorted(group.consumers.items())],
+        "pending": [[ids.shown(id), each.consumer.name, unix_moment(clock, each.delivered_ms),
+                     counter(each.count)] for id, each in pending],
+        "consumers": [whole_consumer(each, count, clock) for _, each in sorted(group.consumers.items())],
     }
 
 
-def whole_consumer(consumer, count):
+def whole_consumer(consumer, count, clock):
     pending = consumer.pending.slice(0, count or len(consumer.pending))
     return {
-        "name": consumer.name, "seen-time": consumer.seen_ms, "active-time": consumer.active_ms,
-        "pel-count": len(consumer.pending),
-        "pending": [[ids.shown(id), each.delivered_ms, counter(each.count)] for id, each in pending],
+        "name": consumer.name, "seen-time": unix_moment(clock, consumer.seen_ms),
+        "active-time": unix_moment(clock, consumer.active_ms), "pel-count": len(consumer.pending),
+        "pending": [[ids.shown(id), unix_moment(clock, each.delivered_ms), counter(each.count)]
+                    for id, each in pending],
     }
 
 

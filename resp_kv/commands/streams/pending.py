@@ -3,6 +3,7 @@
 from collections import Counter
 
 from cluster.collections.stream import LEAST, MOST
+from cluster.versions.unix_time import stored_moment
 from resp_kv.commands import parsing
 from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.streams import ids
@@ -90,7 +91,7 @@ def summary(group):
 class ClaimOptions:
     """The words behind the ids of XCLAIM. `delivered_ms` None: now."""
 
-    def __init__(self, words, now_ms):
+    def __init__(self, words, now_ms, clock):
         self.delivered_ms = self.count = None
         self.force = self.only_ids = False
         self.last_id = LEAST
@@ -103,14 +104,14 @@ class ClaimOptions:
                 self.only_ids = True
             elif token in (b"IDLE", b"TIME", b"RETRYCOUNT", b"LASTID") and more:
                 at += 1
-                self.take(token, words[at], now_ms)
+                self.take(token, words[at], now_ms, clock)
             else:
                 raise CommandError(f"ERR Unrecognized XCLAIM option '{text(words[at])}'")
             at += 1
         if self.delivered_ms is None or not 0 <= self.delivered_ms <= now_ms:
             self.delivered_ms = now_ms
 
-    def take(self, token, word, now_ms):
+    def take(self, token, word, now_ms, clock):
         if token == b"LASTID":
             self.last_id = ids.parsed(word)
             return
@@ -118,7 +119,7 @@ class ClaimOptions:
         if token == b"RETRYCOUNT":
             self.count = None if number < 0 else number
         else:
-            self.delivered_ms = now_ms - number if token == b"IDLE" else number
+            self.delivered_ms = now_ms - number if token == b"IDLE" else stored_moment(clock, number)
 
 
 @stream_command(
@@ -140,7 +141,7 @@ def xclaim(client, args):
         wanted.append(id)
         at += 1
     now_ms = client.node.now_ms
-    options = ClaimOptions(args[at:], now_ms)
+    options = ClaimOptions(args[at:], now_ms, client.node.clock)
     if not options.only_ids and len(set(wanted)) < len(wanted):
         budget = ReplyBudget(client)
         for id, times in Counter(wanted).items():
@@ -216,7 +217,7 @@ def xautoclaim(client, args):
         check_names(group, args[3], [id for id, each in looked_at if each.consumer.name != args[3]][:count])
     now_ms = client.node.now_ms
     consumer = stream.see_consumer(group, args[3], now_ms)
-    options = ClaimOptions([b"JUSTID"] if only_ids else [], now_ms)
+    options = ClaimOptions([b"JUSTID"] if only_ids else [], now_ms, client.node.clock)
     claimed, deleted, following = [], [], None
     looked_at_max = count * LOOKED_AT_FOR_EACH
     for looked_at, (id, _) in enumerate(group.pending.between(first, MOST, looked_at_max + 1)):

@@ -14,6 +14,7 @@ from cluster.versions.expiry cimport deadline_or_never
 from cluster.versions.head cimport is_head
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport take_shown
+from cluster.versions.unix_time cimport stored_deadline, unix_now
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport INT32_MAX, INT64_MAX, INT64_MIN, uint8_t, uint32_t
 from libc.string cimport memcpy
@@ -428,10 +429,10 @@ cdef int64_t deadline_in(Call call, Py_ssize_t time_at, Lifetime lifetime, str n
         return 0
     cdef int64_t time = integer_at(call, time_at)
     cdef int64_t unit_ms = 1000 if lifetime in (EX, EXAT) else 1
-    cdef int64_t base_ms = call.keyspace.shared.clock.now_ms if lifetime in (EX, PX) else 0
+    cdef int64_t base_ms = unix_now(call.keyspace.shared.clock) if lifetime in (EX, PX) else 0
     if time <= 0 or (unit_ms > 1 and time > INT64_MAX // 1000) or time * unit_ms > INT64_MAX - base_ms:
         raise invalid_expire_time(name)
-    return base_ms + time * unit_ms
+    return stored_deadline(call.keyspace.shared.clock, base_ms + time * unit_ms)
 
 
 cdef inline int store(Call call, Py_ssize_t value_at, int64_t deadline_ms) except -1:

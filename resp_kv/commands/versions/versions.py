@@ -20,6 +20,7 @@ from functools import partial, reduce
 from cluster.placement.keys import stored_key
 from cluster.versions.state import merge
 from cluster.versions.told import clock_of
+from cluster.versions.unix_time import unix_deadline
 from resp_kv.commands.cluster.servers import dot_words, line_of, server_of, time_of
 from resp_kv.commands.strings.strings import expiration
 from resp_kv.commands.table import arg, command
@@ -88,7 +89,7 @@ def described(client, state, sibling, copies):
     return {
         **named(client, sibling),
         "kind": "causal" if sibling.actor & 1 else "blind",
-        "value": shown(sibling, client.node.now_ms), "ttl": ttl_ms(sibling, client.node.now_ms),
+        "value": shown(sibling, client.node.now_ms), "ttl": ttl_ms(sibling, client.node),
         "clock": clock_pairs(client, clock_of(state, sibling)), "replicas": holders,
     }
 
@@ -118,10 +119,11 @@ def shown(sibling, now_ms):
     return sibling.value if sibling.live(now_ms) else None
 
 
-def ttl_ms(sibling, now_ms):
-    if not sibling.live(now_ms):
+def ttl_ms(sibling, node):
+    if not sibling.live(node.now_ms):
         return NO_VALUE
-    return sibling.deadline_ms - now_ms if sibling.deadline_ms else NO_DEADLINE
+    deadline_ms = unix_deadline(node.clock, sibling.deadline_ms)
+    return deadline_ms - node.unix_ms if deadline_ms else NO_DEADLINE
 
 
 @version_command(

@@ -24,6 +24,7 @@ from cluster.members.founding import Settings
 from cluster.members.gossip_format import BadGossip
 from cluster.members.membership import GENERATION_LEAP, Events
 from cluster.members.membership import Options as GossipOptions
+from cluster.members.system_time import FILE as CLOCK_REACHED_FILE
 from cluster.node import ClusterNode, Options
 from cluster.placement.databases import numbers_of, shown, whole_in
 from cluster.placement.document import DOCUMENT_FILE, Member, from_json
@@ -122,7 +123,8 @@ class ClusterShell(Events):
             gossip=GossipOptions(period_ms=period_of(config.get("cluster-node-timeout"))), events=self,
             promised=promised, is_suspect=self.unsynced.is_suspect,
             lease_limit=read_file(self.path_of(LEASE_LIMIT_FILE)),
-            clock_step=read_file(self.path_of(CLOCK_STEP_FILE)))
+            clock_step=read_file(self.path_of(CLOCK_STEP_FILE)),
+            clock_reached=read_file(self.path_of(CLOCK_REACHED_FILE)))
         self.driver.timekeeper = self.cluster_node.timekeeper
         self.driver.after_jump = self.cluster_node.clock_jumps.note_jump
         self.membership, self.coordinator = self.cluster_node.membership, self.cluster_node.coordinator
@@ -590,12 +592,12 @@ class ClusterShell(Events):
     def on_clock_changed(self):
         self.member.on_clock_changed()
         clock, jumps = self.server.clock, self.cluster_node.clock_jumps
-        before_ms, self.logged_lead_ms = self.logged_lead_ms, jumps.lead_ms
+        before_ms, self.logged_lead_ms = self.logged_lead_ms, jumps.astray_ms
         if jumps.is_waking:
             log.warning("the machine was suspended for %d ms", jumps.sleep_ms)
-        elif abs(jumps.lead_ms) > clock.drift_ms_max // 2:
+        elif abs(jumps.astray_ms) > clock.drift_ms_max // 2:
             log.warning("the system clock is %d ms away from the cluster's time, which this node goes by; "
-                        "`resp-kv status` says what to do", jumps.lead_ms)
+                        "`resp-kv status` says what to do", jumps.astray_ms)
         elif before_ms:
             log.warning("this node goes by its system clock again")
         ahead_ms = (clock.last >> 16) - clock.now_ms

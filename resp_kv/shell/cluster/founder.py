@@ -14,6 +14,7 @@ from cluster.storage.keyspace import Keyspace
 from cluster.storage.shared import Shared
 from engine.errors import EngineError
 from resp_kv.errors import CommandError
+from resp_kv.shell.lone_time import stored_setting
 from resp_kv.shell.preflight import CannotStart
 from resp_kv.shell.storage.conversion import Conversion, mark_converted, needs_conversion
 from resp_kv.shell.storage.conversion_check import check_conversion
@@ -49,6 +50,7 @@ class Founder:
             self.plan = new_plan(numbers, founding.settings.databases)
         self.check()
         founding.databases = tuple(self.plan.new)
+        founding.shift_ms = stored_setting(server.directory).shift_ms
         founding.has_data = founding.has_data or self.has_functions()
         founding.is_prepared = not self.plan.moved and not needs_conversion(server.engine)
 

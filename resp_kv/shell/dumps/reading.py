@@ -81,7 +81,7 @@ def read_snapshot(pinned: Pinned, pipe: Pipe, fetched: Container[bytes], is_exac
     lacking: list[bytes] = []
     pipe.piece.clear()
     pipe.send(Message.BEGIN.value)
-    with closing(SnapshotReader(pinned.snapshot, pinned.now_ms, pipe.pause)) as reader:
+    with closing(SnapshotReader(pinned.snapshot, pinned.clock.now_ms, pipe.pause)) as reader:
         for database, physical, first_slot, last_slot in pinned.ranges:
             for name, deadline_ms, value in reader.keys(physical, first_slot, last_slot):
                 if not isinstance(value, bytes) and value.prefix is not None and is_lacking(value):
@@ -89,7 +89,7 @@ def read_snapshot(pinned: Pinned, pipe: Pipe, fetched: Container[bytes], is_exac
                     if len(lacking) == LACKING_MAX:
                         return lacking
                 elif not lacking:
-                    write_value(writer, database, name, deadline_ms, value, pinned.now_ms)
+                    write_value(writer, database, name, deadline_ms, value, pinned.clock)
                 del value                  # it may have megabytes, and so may the next
     if not lacking:
         pipe.flush()

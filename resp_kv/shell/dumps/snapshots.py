@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 
 from cluster.placement.databases import is_whole
 from cluster.placement.keys import KIND_BYTES, run_of, stored_key
+from cluster.versions.unix_time import UnixClock
 from resp_kv.routing.scan.local import partitions_in
 from resp_kv.shell.dumps.protocol import DumpFailed, Part
 from resp_kv.shell.dumps.turns import called_back, turn
@@ -38,7 +39,7 @@ class Pinned(NamedTuple):
     """Whoever has it closes the snapshot, on the event loop."""
 
     snapshot: Any
-    now_ms: int
+    clock: UnixClock
     ranges: list[Range]
 
 
@@ -101,7 +102,7 @@ class Snapshots:
 
     def pin(self, ranges: list[Range]) -> Pinned:
         self.server.estimator.pinned.add(self.server.engine.version)
-        return Pinned(self.server.engine.snapshot(), self.server.clock.now_ms, ranges)
+        return Pinned(self.server.engine.snapshot(), self.server.clock.copy(), ranges)
 
     async def confirm(self, partitions: list[int]) -> None:
         """Return when this replica has all writes to these partitions that were acknowledged by now."""

@@ -9,6 +9,7 @@ from struct import Struct
 from cluster.collections import stream as streams
 from cluster.collections.document import SUBKEY
 from cluster.collections.expiring_hash import deadline_item_name, stored_deadline
+from cluster.versions.unix_time import UnixClock, unix_deadline, unix_moment
 from cluster.versions.value_types import DOCUMENT, HASH, LIST, SET, SORTED_SET, STREAM, UnknownType
 from resp_kv.rdb.content import Content
 from resp_kv.rdb.documents import written_document
@@ -27,7 +28,8 @@ SCORE = Struct("d")
 
 
 def write_value(writer: EntryWriter, database: int, name: bytes, deadline_ms: int,
-                value: bytes | StoredItems, now_ms: int) -> None:
+                value: bytes | StoredItems, clock: UnixClock) -> None:
+    deadline_ms = unix_deadline(clock, deadline_ms)
     if isinstance(value, bytes):
         writer.begin_key(database, name, STRING, OLDEST_VERSION, deadline_ms)
         writer.output.write(written_length(len(value)))
@@ -38,16 +40,17 @@ def write_value(writer: EntryWriter, database: int, name: bytes, deadline_ms: in
             writer.begin_key(database, name, written[0], OLDEST_VERSION, deadline_ms)
             writer.output.write(written[1:])
     elif value.has_deadlines and value.tag == HASH.tag:
-        with closing(FieldDeadlines(value)) as deadlines:
-            content = Content(HASH.name, deadlines.fields).without_expired_fields(now_ms)
+        with closing(FieldDeadlines(value, clock)) as deadlines:
+            content = Content(HASH.name, deadlines.fields).without_expired_fields(
+                unix_moment(clock, clock.now_ms))
             writer.collection(database, name, content, deadline_ms)
     else:
-        writer.collection(database, name, content_of(value), deadline_ms)
+        writer.collection(database, name, content_of(value, clock), deadline_ms)
 
 
-def content_of(value: StoredItems) -> Content:
+def content_of(value: StoredItems, clock: UnixClock) -> Content:
     if value.tag == STREAM.tag:
-        return stream_of(value)
+        return stream_of(value, clock)
     pairs = pairs_of(value)
     if value.tag == LIST.tag:
         return Content(LIST.name, lambda: (element for _, element in pairs()))
@@ -73,9 +76,9 @@ class FieldDeadlines:
     """Joins the fields of a hash with their deadlines, which are items of their own, anywhere among them.
     Those of a large hash are kept in a temporary database, which moves to disk when it outgrows its cache."""
 
-    def __init__(self, value: StoredItems) -> None:
+    def __init__(self, value: StoredItems, clock: UnixClock) -> None:
         self.pairs = pairs_of(value)
-        found = ((name, deadline_ms) for name, text in self.pairs()
+        found = ((name, unix_deadline(clock, deadline_ms)) for name, text in self.pairs()
                  if (deadline_ms := stored_deadline(name, text)) is not None)
         self.few = {} if value.is_large else dict(found)
         self.many = sqlite3.connect("") if value.is_large else None
@@ -99,7 +102,7 @@ class FieldDeadlines:
             self.many.close()
 
 
-def stream_of(value: StoredItems) -> Content:
+def stream_of(value: StoredItems, clock: UnixClock) -> Content:
     entries: Pairs
     loose: Pairs
     if value.is_large:
@@ -109,10 +112,10 @@ def stream_of(value: StoredItems) -> Content:
         entries = partial(list, [(subkey[1:], text) for subkey, text in packed if subkey[:1] == ENTRY])
         loose = partial(list, [item for item in packed if item[0][:1] != ENTRY])
     return Content(STREAM.name, lambda: ((id, streams.unpacked(text)) for id, text in entries()),
-                   state_of(entries, loose))
+                   state_of(entries, loose, clock))
 
 
-def state_of(entries: Pairs, loose: Pairs) -> StreamState:
+def state_of(entries: Pairs, loose: Pairs, clock: UnixClock) -> StreamState:
     """A Stream without entries and pending entries works out the rest, as it does for commands."""
     stream, pending = streams.Stream(), PendingEntries()
     stream.take(item for item in loose() if item[0][:1] not in (PENDING, RECEIPT))
@@ -122,7 +125,8 @@ def state_of(entries: Pairs, loose: Pairs) -> StreamState:
         if name not in groups:
             known = stream.group_named(name)
             groups[name] = Group(len(groups), name, known.last_id, known.entries_read, {
-                one.name: Consumer(one.seen_ms, one.active_ms) for one in known.consumers.values()})
+                one.name: Consumer(unix_moment(clock, one.seen_ms), unix_moment(clock, one.active_ms))
+                for one in known.consumers.values()})
         return groups[name]
 
     for name in sorted(stream.groups):
@@ -133,7 +137,8 @@ def state_of(entries: Pairs, loose: Pairs) -> StreamState:
             consumer = text[streams.DELIVERED.size:]
             group.consumers.setdefault(consumer, Consumer(0, -1))
             delivered_ms, count = streams.DELIVERED.unpack_from(text)
-            pending.add(group, [(subkey[-streams.ID.size:], consumer, delivered_ms, count)])
+            pending.add(group, [(subkey[-streams.ID.size:], consumer, unix_moment(clock, delivered_ms),
+                                 count)])
     last_id = max(stream.last_id, max((id for id, _ in entries()), default=streams.LEAST))
     counters = Counters(stream.entries_added, stream.deleted_id)
     return StreamState(last_id, counters, list(groups.values()), pending)

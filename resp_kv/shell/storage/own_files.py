@@ -9,6 +9,7 @@ from pathlib import Path
 
 from cluster.leases.limit import FILE as LEASE_LIMIT_FILE
 from cluster.members.clock_jumps import FILE as CLOCK_STEP_FILE
+from cluster.members.system_time import FILE as CLOCK_REACHED_FILE
 from cluster.placement.document import DOCUMENT_FILE
 from cluster.topology.upgrade import FILE as PROMISE_FILE
 from cluster.topology.voter import FILE as VOTES_FILE
@@ -21,6 +22,7 @@ from engine.files.ownership import has_own_header
 from resp_kv.member.users.saved import FILE as USERS_FILE
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 from resp_kv.shell.library_file import FILE as LIBRARY_FILE
+from resp_kv.shell.lone_time import FILE as CLOCK_SETTING_FILE
 from resp_kv.shell.rollback.heard import FILE as HEARD_FILE
 from resp_kv.shell.rollback.runs import FILE as RUNS_FILE
 from resp_kv.shell.storage.keeping_disk import FOLDER as KEPT_LOG
@@ -37,7 +39,7 @@ ROLLED_BACK = b"rolled back\n"         # and in one that has turned out to be an
 RESTORED = b"restored\n"               # and in one from a backup or a checkpoint
 SUPERBLOCK_FILE = "kv-superblock"      # see shell/cluster/unsynced.py
 SENT_AWAY = "sent-away"                # a tool has asked the node to leave; see cli/departure.py
-SMALL_FILES = (IDENTITY_FILE, DOCUMENT_FILE, VOTES_FILE, LIBRARY_FILE)
+SMALL_FILES = (IDENTITY_FILE, DOCUMENT_FILE, VOTES_FILE, LIBRARY_FILE, CLOCK_SETTING_FILE)
 CHECKPOINT, BACKUP = "checkpoint", "kv-backup.tmp"
 FOLDERS = (CHECKPOINT, BACKUP, KEPT_LOG, SPARES)
 
@@ -53,7 +55,8 @@ def is_own(path: Path) -> bool:
         return name.endswith((".sst", ".cut")) or has_own_header(Disk(), str(path))
     return name in (*SMALL_FILES, USERS_FILE, PROMISE_FILE, CONFLICT_FILE, RESERVE_FILE, SUMMARIES_FILE,
                     HOLDINGS_FILE, SCRUB_FILE, UNSYNCED_FILE, SUPERBLOCK_FILE, LEASE_LIMIT_FILE,
-                    CLOCK_STEP_FILE, RUNS_FILE, HEARD_FILE, UNDO_FILE, USER_CHANGES_FILE, CURRENT, LOCK)
+                    CLOCK_STEP_FILE, CLOCK_REACHED_FILE, RUNS_FILE, HEARD_FILE, UNDO_FILE, USER_CHANGES_FILE,
+                    CURRENT, LOCK)
 
 
 def remove_own(path: Path) -> None:

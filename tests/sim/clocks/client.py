@@ -11,13 +11,14 @@ HOUR_MS = 3_600_000
 NEVER = float("inf")
 PAUSE_MS_MAX = 300
 TOLERANCE_MS = 500
+SPREAD_MS = 500                # in which all nodes hear of a step
 COMMANDS = {"time": ("TIME",), "lock": ("SET", "lock", "taken", "NX", "PX", HOUR_MS),
             "increment": ("INCR", "counter"), "read": ("GET", "counter")}
 
 
 class Checker:
-    """The cluster's time is the virtual time, or later `jump_ms` more. It must not jump before the virtual
-    time `earliest_ms`, and must have jumped by `latest_ms`."""
+    """The store's time is the virtual time, or later `jump_ms` more. It must not jump before the virtual
+    time `earliest_ms`, and must have jumped by `latest_ms`. Clients see the majority's system time."""
 
     def __init__(self, loop):
         self.loop, self.jump_ms = loop, 0
@@ -26,6 +27,8 @@ class Checker:
         self.increments = 0                # that were sent
         self.holders = 0                   # of the lock, after the first one
         self.errors = []
+        self.steps = [(0, 0)]              # since when the majority's system time is how far off
+        self.tolerance_ms = TOLERANCE_MS   # by which the store's time may be behind
 
     def expect_jump(self, jump_ms, earliest_ms, latest_ms):
         self.jump_ms, self.earliest_ms, self.latest_ms = jump_ms, earliest_ms, latest_ms
@@ -40,7 +43,8 @@ class Checker:
         if isinstance(reply, ReplyError):
             self.errors.append(f"{machine} at {self.loop.now_ms}: {reply}")
         elif kind == "time":
-            self.check_time(machine, began_ms, int(reply[0]) * 1000 + int(reply[1]) // 1000 - EPOCH_MS)
+            self.check_time(machine, began_ms, machine.node.clock.now_ms - EPOCH_MS)
+            self.check_shown(machine, began_ms, int(reply[0]) * 1000 + int(reply[1]) // 1000 - EPOCH_MS)
         elif kind == "lock":
             self.check_lock(machine, reply)
         else:
@@ -49,11 +53,25 @@ class Checker:
 
     def check_time(self, machine, began_ms, time_ms):
         now_ms = self.loop.now_ms
-        is_old = began_ms - TOLERANCE_MS <= time_ms <= now_ms + TOLERANCE_MS
+        is_old = began_ms - self.tolerance_ms <= time_ms <= now_ms + TOLERANCE_MS
         is_new = began_ms - TOLERANCE_MS <= time_ms - self.jump_ms <= now_ms + TOLERANCE_MS
-        what = f"{machine} shows a time that is {time_ms - now_ms} ms off"
+        what = f"{machine} goes by a time that is {time_ms - now_ms} ms off"
         demand(is_old or (is_new and now_ms >= self.earliest_ms), "holds", what)
         demand(is_new or began_ms < self.latest_ms, "follows", what)
+
+    def check_not_early(self, machine, time_ms):
+        """In every turn, since clients wait while a node is in doubt, and so may miss a wrong time."""
+        ahead_ms = time_ms - EPOCH_MS - self.loop.now_ms
+        if ahead_ms > TOLERANCE_MS:
+            demand(self.loop.now_ms >= self.earliest_ms, "holds", f"{machine} is {ahead_ms} ms ahead")
+
+    def check_shown(self, machine, began_ms, time_ms):
+        ends_ms = [since_ms for since_ms, _ in self.steps[1:]] + [NEVER]
+        allowed_ms = [by_ms for (_, by_ms), end_ms in zip(self.steps, ends_ms, strict=True)
+                      if began_ms < end_ms + SPREAD_MS]
+        demand(any(began_ms - TOLERANCE_MS <= time_ms - by_ms <= self.loop.now_ms + TOLERANCE_MS
+                   for by_ms in allowed_ms), "current",
+               f"{machine} tells a time that is {time_ms - self.loop.now_ms} ms off, not {allowed_ms}")
 
     def check_lock(self, machine, reply):
         self.holders += reply is not None

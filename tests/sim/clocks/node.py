@@ -1,13 +1,21 @@
 """A node whose machine can be suspended, and whose clocks travel only with handshakes and gossip."""
 
+from cluster.versions.unix_time import UnixClock
 from tests.sim.costs.cluster import CountedNode
 from tests.sim.network import Network
 
 
 class ClockNode(CountedNode):
+    clock_class = UnixClock
+
     def build(self):
         super().build()
-        self.front.wall_ns = lambda: self.clock.now_ms * 1_000_000
+        self.front.wall_ns = lambda: self.front.unix_ms * 1_000_000
+
+    def read_clock(self):
+        super().read_clock()
+        if self.clock.agreed:
+            self.world.checker.check_not_early(self.machine, self.clock.now_ms)
 
     def slept_ms(self):
         return self.machine.asleep_ms + self.world.skipped_ms[self.number]

@@ -4,6 +4,7 @@
     undone         the same, but they are set back within the minute
     minority       fewer than half of the clocks are stepped, in either direction
     back           most or all clocks are stepped back, and forward again after more than a minute
+    stopped        all clocks are stepped back while all nodes are stopped
     suspend        all machines sleep for hours
     sleeper        the leader's machine sleeps while the others write, and may wake up cut off
     false suspend  at most half of the machines report a suspend that did not happen
@@ -12,18 +13,23 @@ A node may be down meanwhile, and one node or all may restart after a step. Each
 (client.py), and a lock is taken for an hour at the start. The invariants, by the names with which a run
 fails:
 
-    holds      the time does not jump before it should, and nobody else gets the lock until then
+    holds      the store's time never goes back or jumps early, and nobody else gets the lock until then
     follows    it has jumped when it should, and the lock has ended
+    current    clients see the system time of the majority
+    exact      after a step back, each node shows a deadline as it was written, and no expired key
+    full       a TTL that begins after a step lasts as long as it says
     ordered    a counter is linearizable, whoever holds a lease or leads
     unnoticed  no client gets an error from a jump alone
     lasting    afterwards every node takes writes, and a new key with a TTL survives a restart of all
 """
 
+from collections import Counter
 from dataclasses import replace
 
 from cluster.members.clock_jumps import STEADY_MS
+from tests.sim.clock import EPOCH_MS
 from tests.sim.clocks.canaries import CANARIES
-from tests.sim.clocks.client import HOUR_MS, Checker, Client
+from tests.sim.clocks.client import HOUR_MS, SPREAD_MS, TOLERANCE_MS, Checker, Client
 from tests.sim.clocks.node import ClockNetwork, ClockNode
 from tests.sim.costs.cluster import START_MS, SimulatedCluster
 from tests.sim.listeners.connection import Connection
@@ -33,6 +39,7 @@ from tests.sim.scenario import PARTITIONS
 JUMPS_MS = (8 * HOUR_MS, 8 * HOUR_MS, 400 * 24 * HOUR_MS, 90_000, 5000)
 APART_MS_MAX = 3000            # between the steps of two clocks
 NOTICE_MS = 4000               # in which gossip reaches everybody
+TTLS_MS = (3000, 30_000, 57_000, 60_000, 600_000)
 
 
 class ClockWorld(SimulatedCluster):
@@ -44,6 +51,8 @@ class ClockWorld(SimulatedCluster):
         self.watching = CANARIES[options.canary]
         self.checker = Checker(self.loop)
         self.skipped_ms = [0] * options.nodes      # of each machine's sleep, what took no virtual time
+        self.stepped_ms = [0] * options.nodes      # how far each system clock is off
+        self.ends_ms = {}                  # of the keys that were set after a step, in virtual time
         self.jump_ms = self.random.choice(JUMPS_MS)
         self.present = self.random.sample(self.machines, options.nodes)
         self.majority = options.nodes // 2 + 1
@@ -91,12 +100,18 @@ class ClockWorld(SimulatedCluster):
         stepped = self.most()
         self.step(stepped[:self.majority], self.jump_ms)
         earliest_ms = self.loop.now_ms + STEADY_MS
+        self.begin_ttls(stepped[self.majority - 1])
         self.step(stepped[self.majority:], self.jump_ms)
         self.restart_some()
         # A node that has restarted before it heard of the others' steps counts its minute from then.
         latest_ms = NOTICE_MS + (self.loop.now_ms + STEADY_MS if self.has_other_faults else earliest_ms)
         self.checker.expect_jump(self.jump_ms, earliest_ms, latest_ms)
-        self.wait_ms(latest_ms - self.loop.now_ms + 1000)
+        while self.loop.now_ms < latest_ms + 1000:
+            self.check_ttls(latest_ms if self.has_other_faults else 0)
+            self.wait_ms(1000)
+        left_ms = self.connect(stepped[0].number).call("PTTL", TTLS_MS[-1])
+        demand(abs(self.ends_ms[TTLS_MS[-1]] - self.loop.now_ms - left_ms) < TOLERANCE_MS, "full",
+               f"the longest TTL has {left_ms} ms left")
 
     def live_undone(self):
         stepped, began_ms = self.most(), self.loop.now_ms
@@ -115,15 +130,33 @@ class ClockWorld(SimulatedCluster):
 
     def live_back(self):
         stepped = self.most()
+        self.let_key_expire()
         self.step(stepped, -self.jump_ms)
-        if self.options.restarts != "none" and self.options.nodes > 1:
-            self.restart(stepped[:1])
+        self.begin_ttls(stepped[-1])
+        self.restart_some()
+        self.check_deadlines()
         self.wait_ms(STEADY_MS + NOTICE_MS)
+        self.check_ttls()
         self.step(stepped, self.jump_ms)
+        self.wait_ms(NOTICE_MS)
+        self.check_ttls()
+
+    def live_stopped(self):
+        self.let_key_expire()
+        self.has_other_faults, self.jump_ms = True, max(self.jump_ms, 90_000)
+        self.checker.tolerance_ms = 20_000         # the store's time leaves out the stop
+        for machine in self.present:
+            machine.crash(False)
+        for machine in self.machines:
+            self.set_clock(machine, -self.jump_ms)
+        self.start(self.present)
+        self.check_deadlines()
+        self.begin_ttls(self.present[0])
+        self.wait_ms(NOTICE_MS)
+        self.check_ttls()
 
     def live_suspend(self):
         self.skip(self.machines)
-        self.checker.expect_jump(self.jump_ms, self.loop.now_ms, self.loop.now_ms)
         for machine in self.present:
             self.ask_at_once(machine, "time")
         self.wait_ms(NOTICE_MS)
@@ -137,7 +170,6 @@ class ClockWorld(SimulatedCluster):
         self.cut_off(sleeper, +1)
         self.wait_ms(1000)
         self.skip(self.machines)
-        self.checker.expect_jump(self.jump_ms, self.loop.now_ms, self.loop.now_ms)
         self.wait_ms(sleep_ms - 1001)
         sleeper.asleep_ms += sleep_ms - 1
         self.ask_at_once(sleeper, "read", "time", "increment")
@@ -153,6 +185,44 @@ class ClockWorld(SimulatedCluster):
         self.wait_ms(2 * NOTICE_MS)
         self.step(wrong, -self.jump_ms)
 
+    # -- deadlines -----------------------------------------------------------------------------
+
+    def begin_ttls(self, machine):
+        """At a machine whose clock has just been set."""
+        client = self.connect(machine.number)
+        for ttl_ms in TTLS_MS:
+            client.call("SET", ttl_ms, 1, "PX", ttl_ms)
+            self.ends_ms[ttl_ms] = self.loop.now_ms + ttl_ms
+
+    def check_ttls(self, jump_by_ms=0):
+        """A TTL that ends about when a step counts may wait for that, which a restart can delay."""
+        client = self.connect(self.random.choice(self.present).number)
+        for ttl_ms, end_ms in self.ends_ms.items():
+            is_there = client.call("GET", ttl_ms) is not None
+            late_ms = self.loop.now_ms - end_ms
+            if ttl_ms == STEADY_MS:
+                allowed_ms = NOTICE_MS + max(0, jump_by_ms - end_ms)
+            else:
+                allowed_ms = TOLERANCE_MS
+            demand(late_ms < allowed_ms if is_there else late_ms > -TOLERANCE_MS, "full",
+                   f"{late_ms} ms after its end, the key of {ttl_ms} ms is {'there' if is_there else 'gone'}")
+
+    def let_key_expire(self):
+        client = self.connect(self.present[0].number)
+        client.call("SET", "expired", 1, "PX", 100)
+        self.wait_ms(1000)
+        for number in range(4 * self.options.nodes):       # so that each disk has a later time
+            client.call("SET", f"later {number}", 1)
+
+    def check_deadlines(self):
+        self.wait_ms(2 * SPREAD_MS)
+        deadline_ms = EPOCH_MS + self.loop.now_ms - self.jump_ms + 4000
+        self.connect(self.present[0].number).call("SET", "dated", 1, "PXAT", deadline_ms)
+        for machine in self.present:
+            client = self.connect(machine.number)
+            shown = client.call("PEXPIRETIME", "dated"), client.call("GET", "expired")
+            demand(shown == (deadline_ms, None), "exact", f"{machine} shows {shown}, not {deadline_ms}")
+
     # -- their steps ---------------------------------------------------------------------------
 
     def most(self):
@@ -161,12 +231,22 @@ class ClockWorld(SimulatedCluster):
     def step(self, machines, by_ms):
         for machine in machines:
             self.wait_ms(self.random.uniform(0, APART_MS_MAX))
-            machine.offset_ms += by_ms
+            self.set_clock(machine, by_ms)
+
+    def set_clock(self, machine, by_ms):
+        """Without a majority, a step back stays in force, and a step forward does not."""
+        machine.offset_ms += by_ms
+        self.stepped_ms[machine.number] += by_ms
+        [(off_ms, count)] = Counter(self.stepped_ms[one.number] for one in self.present).most_common(1)
+        steps = self.checker.steps
+        steps.append((self.loop.now_ms, off_ms if count >= self.majority else min(steps[-1][1], 0)))
 
     def skip(self, machines):
         for machine in machines:
-            machine.offset_ms += self.jump_ms
+            self.set_clock(machine, self.jump_ms)
             self.skipped_ms[machine.number] += self.jump_ms
+        if len(machines) == len(self.machines):
+            self.checker.expect_jump(self.jump_ms, self.loop.now_ms, self.loop.now_ms)
 
     def cut_off(self, machine, change, is_mute=True):
         pairs = [(other.number, machine.number) for other in self.machines if other is not machine]

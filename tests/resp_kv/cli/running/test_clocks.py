@@ -28,8 +28,7 @@ def complaints(*infos):
     ([info(HOUR_MS), info(HOUR_MS + 90, 5000), None], ["a, b are 3600000 ms (1.0 h) ahead", "about 55 s"]),
     ([info(HOUR_MS)], ["clock of a is", "in about 40 s", "set the time back"]),
     ([info(HOUR_MS), *[info(HOUR_MS, None)] * 2], ["a, b, c", "before 0.6.0", "stop all nodes"]),
-    ([info(-HOUR_MS)] * 3, ["(1.0 h) behind", "never goes back", "--heal"]),
-    ([info(-HOUR_MS)], ["restart the node"]),
+    ([info(-HOUR_MS)] * 3, ["(1.0 h) behind", "cluster version 6", "cluster upgrade"]),
     ([info(clock_agreed=0, clock_apart_ms=-9000), None], ["no majority agrees", "9000 ms ahead of"]),
     ([info(clock_stamped_ahead_ms=HOUR_MS), info()], ["timestamps that are 3600000 ms", "restart it"])])
 def test_one_sentence_has_the_offset_and_the_remedy(infos, parts):

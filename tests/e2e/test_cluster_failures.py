@@ -46,7 +46,7 @@ def master_key(cluster, number):
     """A key that a node is preferred coordinator of. One that was down has no slots at first."""
     link = cluster[0].link()
     mine = eventually(lambda: [(first, last) for first, last, (_, port, *_) in link.value(
-        b"CLUSTER", b"SLOTS") if port == cluster[number].port])
+        b"CLUSTER", b"SLOTS") if port == cluster[number].cluster_client_port])
     return next(key for key in (b"key:%d" % count for count in itertools.count())
                 if any(first <= slot_of(key) <= last for first, last in mine))
 

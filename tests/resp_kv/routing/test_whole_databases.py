@@ -7,6 +7,7 @@ import re
 
 import pytest
 
+from tests.resp_kv.replicated import Client
 from tests.resp_kv.rig import ReplyError
 from tests.resp_kv.routing.whole import nodes
 
@@ -206,8 +207,7 @@ def test_crossslot_tells_a_plain_client_of_them(nodes):
         error, _, advice = str(client.pipeline(*commands)[-1]).partition(": ")
         assert error == "CROSSSLOT Keys in request don't hash to the same slot"
         assert advice.index("PORT/1,") < advice.index("{tag}") < advice.index("cluster-standalone yes")
-    client.connection.pipeline.redirection.knows_map = True
-    assert str(client.run("RENAME", "a", "b")) == error
+    assert str(Client(nodes, nodes[0], on_cluster_port=True).run("RENAME", "a", "b")) == error
 
 
 @pytest.mark.parametrize(("rules", "named"), [

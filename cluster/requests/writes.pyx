@@ -466,6 +466,9 @@ cdef class Writes(Course):
         cdef Tally tally = request.tally
         if request.result != OPEN:
             return self.requests.forget(request) if tally.over() and request.state != BLOCKED else 0
+        if request.state == BLOCKED:       # the first replica of a pair has answered; `go_on` asks the rest
+            reached("a blocked write is acknowledged")
+            return 0
         if tally.bound:
             release_acks(request)
         if tally.enough() and not (tally.bound and is_vetoed(request)):

@@ -148,3 +148,8 @@ def test_a_superseded_set_yields_to_a_later_one_of_its_own_node(level):
         assert world.ask("GET", 1).shown == later.value
 
     ScriptedWorld(script).run()
+
+
+def test_a_paired_write_outlasts_the_acknowledgement_that_comes_while_it_is_blocked(search):
+    """It waited for a staged command here, had asked no other replica, and failed for lack of a quorum."""
+    search.reach(SCENARIOS["register"], marks("a blocked write is acknowledged"), 910007)

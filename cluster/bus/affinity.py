@@ -28,6 +28,7 @@ EXPIRY_MS = 3000               # of a report, and of the claim in it
 IDLE_MS = 60_000               # with no writes and few reads; the claim ends then, when few notice it
 MEMBERS_MAX = 8                # beyond that, a node has copies of too few partitions to gain much
 BUSIEST_SHARE = 0.8            # of the commands of any other node, for one that consolidates
+BUSY_RATE_SHARE = 0.1          # a slow machine may reach the full rate only with one leader
 CLAIMS = 1                     # the flags
 IGNORES_SLOTS = 2              # its clients do not follow the slot map
 WAS_SATURATED = 4              # so it has just ended its claim
@@ -115,7 +116,9 @@ class Affinity:
 
     def wants_to_consolidate(self) -> bool:
         busiest = max((report.commands for report in self.recent_reports()), default=0)
-        return (self.counts.ordered >= self.rate_min * SECONDS_COUNTED and self.may_consolidate()
+        is_bound_by_cpu = self.consolidation.is_busy() and self.elsewhere() >= self.counts.commands
+        rate_min = self.rate_min * (BUSY_RATE_SHARE if is_bound_by_cpu else 1)
+        return (self.counts.ordered >= rate_min * SECONDS_COUNTED and self.may_consolidate()
                 and self.counts.commands >= BUSIEST_SHARE * busiest
                 and self.consolidation.may_carry(self.everywhere()))
 

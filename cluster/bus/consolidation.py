@@ -14,6 +14,7 @@ docs/decisions/0094-one-leader-under-light-load.md has the alternatives.
 from typing import Any, NamedTuple
 
 SATURATED_SHARE = 0.9          # of the processor time that a loop can get
+BUSY_SHARE = 0.4
 RETRY_SHARE = 0.5              # of the load at which a leader was saturated
 REMEMBER_MS = 600_000          # that load, since the commands may become cheaper
 STRAY_SHARE_MIN = 1 / 3        # a plain client of three nodes has two thirds, and a cluster client none
@@ -61,6 +62,9 @@ class Consolidation:
         used_ms = self.env.cpu_ms() - self.cpu_ms
         self.cpu_ms += used_ms
         self.busy_share = fading * self.busy_share + (1 - fading) * used_ms / elapsed_ms
+
+    def is_busy(self) -> bool:
+        return self.busy_share > BUSY_SHARE * self.cores
 
     def is_saturated(self) -> bool:
         """Return whether this node has no time left, while the others could use cores of their own."""

@@ -51,6 +51,15 @@ def use_processor(cluster, node, share):
     consolidation.env = Environment()
 
 
+@pytest.mark.parametrize(("share", "is_consolidated"), [(0.2, False), (0.6, True)])
+def test_busy_nodes_need_only_a_part_of_the_rate(share, is_consolidated):
+    with loaded(rate_min=10 * RATE) as (cluster, clients):
+        for node in range(3):
+            use_processor(cluster, node, share)
+        cluster.load(clients, pipelines("INCR"), 3 * CLAIM_MS, pause_ms=50)
+        assert (favoured(cluster) >= 0) == is_consolidated
+
+
 def counts_of_a_pipeline(rate_min):
     """Return the jobs that are sent, the frames with entries, and the records that all replicas store."""
     def records():

@@ -14,7 +14,7 @@ docs/decisions/0094-one-leader-under-light-load.md has the alternatives.
 from typing import Any, NamedTuple
 
 SATURATED_SHARE = 0.9          # of the processor time that a loop can get
-BUSY_SHARE = 0.4
+BUSY_SHARE = 0.1               # in the latest period, so that bursts count
 RETRY_SHARE = 0.5              # of the load at which a leader was saturated
 REMEMBER_MS = 600_000          # that load, since the commands may become cheaper
 STRAY_SHARE_MIN = 1 / 3        # a plain client of three nodes has two thirds, and a cluster client none
@@ -46,6 +46,7 @@ class Consolidation:
         self.has_all_copies = False                        # each member has all partitions
         self.cpu_ms: int = env.cpu_ms()
         self.busy_share = 0.0                              # of a processor, fading
+        self.latest_share = 0.0
         self.saturating_load = 0.0
         self.remembered_until_ms = 0
 
@@ -61,10 +62,11 @@ class Consolidation:
     def measure(self, elapsed_ms: int, fading: float) -> None:
         used_ms = self.env.cpu_ms() - self.cpu_ms
         self.cpu_ms += used_ms
-        self.busy_share = fading * self.busy_share + (1 - fading) * used_ms / elapsed_ms
+        self.latest_share = used_ms / elapsed_ms
+        self.busy_share = fading * self.busy_share + (1 - fading) * self.latest_share
 
     def is_busy(self) -> bool:
-        return self.busy_share > BUSY_SHARE * self.cores
+        return self.latest_share > BUSY_SHARE * self.cores
 
     def is_saturated(self) -> bool:
         """Return whether this node has no time left, while the others could use cores of their own."""

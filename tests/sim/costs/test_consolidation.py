@@ -51,7 +51,7 @@ def use_processor(cluster, node, share):
     consolidation.env = Environment()
 
 
-@pytest.mark.parametrize(("share", "is_consolidated"), [(0.2, False), (0.6, True)])
+@pytest.mark.parametrize(("share", "is_consolidated"), [(0.05, False), (0.3, True)])
 def test_busy_nodes_need_only_a_part_of_the_rate(share, is_consolidated):
     with loaded(rate_min=10 * RATE) as (cluster, clients):
         for node in range(3):

@@ -102,10 +102,19 @@ def test_a_change_that_moves_no_data_is_no_obstacle(cluster, node, tmp_path, cha
         assert node.client(db=database).mget(*KEYS, "rounds") == [b"before"] * len(KEYS) + [b"2"]
 
     run("restore", backups, tmp_path / "by-old-address", "--time", after, "--node", old_address)
-    for member in cluster.nodes:
+
+    def restore(member):
         member.kill()
         member.data.rename(member.folder / "lost")
         run("restore", backups, member.data, "--time", after, "--node", f"127.0.0.1:{member.port}")
+
+    forgotten, *others = cluster.nodes
+    for member in others:
+        restore(member)
+    for member in others:
+        member.start()
+    eventually(lambda: "belongs to cluster" in forgotten.log)      # or it would bring the later writes back
+    restore(forgotten)
     cluster.mend()
     for database in 0, 1:
         client = cluster[2].client(db=database)

@@ -36,6 +36,11 @@ class Point(NamedTuple):
     hlc: int
     absent: tuple[Node, ...] = ()
 
+    @property
+    def excludes_old_folders(self) -> bool:
+        """Whether all members have to be restored. A complete backup may also serve a single one."""
+        return bool(self.absent) or self.tables["name"] != self.log["name"]
+
 
 def show(url, as_json):
     """All backups, a line each."""

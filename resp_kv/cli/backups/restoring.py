@@ -50,7 +50,8 @@ def restore(target, point, folder: Path, address, port, as_json):
     command = f"resp-kv {'serve' if alone else 'local'} --dir {shell_word(folder)}"
     mode = ", which has cluster-standalone yes" if point.log.get("standalone") else ""
     besides = f" ... (with the configuration of {address}{mode})" if alone and is_cluster else ""
-    warning = warning_about(point.absent) + (IN_PLACE if alone and point.absent else "")
+    warning = warning_about(point.absent)
+    warning += IN_PLACE if alone and is_cluster and point.excludes_old_folders else ""
     warning += CATCHING_UP if alone and is_cluster else ""
     tell(as_json, {"name": point.name, "folder": str(folder)} | facts_about(point.absent),
          f"{point.name} is in {folder}; start it with:\n  {command}{besides}{warning}")
@@ -107,7 +108,7 @@ def with_id(backup, node_id):
 def prepare_member(folder: Path, point: Point) -> None:
     """Keep a member's folder from counting beside newer ones. Raises Failure."""
     try:
-        if point.absent:
+        if point.excludes_old_folders:
             shut_out_old_folders(folder, point.hlc)
         mark_restored(folder)
     except OSError as error:

@@ -77,10 +77,13 @@ def with_remark(failure: Failure, remark: str) -> Failure:
 
 
 def of_stored_write(failure: Failure) -> Failure:
-    """Return the error of a write that replicas may have stored, whatever became of its last attempt."""
+    """Return the error of a write that replicas may have stored, whatever became of its last attempt. It is
+    never CLUSTERDOWN, after which clients send a command again."""
     if not failure.definite:
         return failure
-    return Failure(f"{failure.removesuffix(NOTHING_DONE)}; the write may still take effect", relayed=True)
+    code, _, text = failure.removesuffix(NOTHING_DONE).partition(" ")
+    code = "TIMEOUT" if code == "CLUSTERDOWN" else code
+    return Failure(f"{code} {text}; the write may still take effect", relayed=True)
 
 
 def as_failure(error: str) -> Failure:

@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.placement.keys import stored_key
-from cluster.quorum.failure import Cause, Failure, as_failure, refusal
+from cluster.quorum.failure import Cause, Failure, as_failure, of_stored_write, refusal
 from cluster.requests.request import Sink
 from tests.resp_kv.replicated import nodes  # noqa: F401 (a fixture)
 
@@ -35,3 +35,8 @@ def test_it_crosses_the_bus(nodes, sent):  # noqa: F811
     came = outcome.failure
     assert came == sent.replace("\r\n", "  ") and came.relayed and not came.is_lost
     assert (came.definite, came.cause) == (sent.definite, sent.cause)
+
+
+def test_a_write_that_may_be_stored_never_ends_with_the_code_that_invites_a_retry():
+    failure = of_stored_write(refusal("CLUSTERDOWN it has moved"))
+    assert failure == "TIMEOUT it has moved; the write may still take effect" and not failure.definite

@@ -10,6 +10,7 @@ from resp_kv.cli.backups.points import written
 from tests.e2e.cluster import Cluster
 from tests.e2e.server import eventually
 from tests.e2e.test_backup import pass_time, run
+from tests.e2e.test_power_cuts import has_caught_up
 from tests.e2e.two_servers import free_port
 
 pytestmark = pytest.mark.slow
@@ -116,6 +117,7 @@ def test_a_change_that_moves_no_data_is_no_obstacle(cluster, node, tmp_path, cha
     eventually(lambda: "belongs to cluster" in forgotten.log)      # or it would bring the later writes back
     restore(forgotten)
     cluster.mend()
+    eventually(lambda: all(map(has_caught_up, cluster.nodes)))
     for database in 0, 1:
         client = cluster[2].client(db=database)
         assert client.mget(KEYS) == [b"after"] * len(KEYS)

@@ -279,7 +279,7 @@ class ClusterNode(membership.Events):
 
     def trust_clock(self):
         """An operator says that the time is right, while most members are down."""
-        self.timekeeper.trust()
+        self.clock_jumps.trust()
         self.know_time()
         self.certain_time.trust(self.env.monotonic_ms)
 

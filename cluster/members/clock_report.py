@@ -5,6 +5,7 @@ from typing import NamedTuple
 UNCONFIRMED = 1                # it has just started or woken up, and no majority has agreed with it since
 STEADY = 2                     # its system clock has not been set for a minute
 FROM_DISK = 4                  # it is starting, and shows the latest time on its disk, since that is ahead
+AFTER_STOP = 8                 # it is starting, and shows that time, since its shift may be outdated
 
 
 class ClockReport(NamedTuple):

@@ -25,6 +25,10 @@ it has this file:
     kv-clock-reached := time_ms      in decimal; empty if the disk had timestamps from the future
 
 It is made when the node first knows the time. The shell keeps it up to date.
+
+A step forward during a stop looks like a longer stop, and a shift that is added to a corrected clock would
+end live keys. So a stop uses up the shift too (`time_after_stop`). A starting node for which that matters
+reports the time on its disk, and nobody agrees until a majority with equal system clocks has been heard.
 """
 
 from collections.abc import Callable, Collection
@@ -32,12 +36,14 @@ from functools import partial
 from typing import Any
 
 from cluster.members.clock_jumps import REPORT_MS, STEADY_MS, WAKE_MS, ClockJumps
-from cluster.members.clock_report import FROM_DISK, ClockReport
+from cluster.members.clock_report import AFTER_STOP, FROM_DISK, ClockReport
 from cluster.placement.clock_setting import TIME_MS_MAX, ClockSetting
 from cluster.versions.hlc import wall_ms
 from cluster.versions.unix_time import UnixClock
 
 FILE = "kv-clock-reached"
+FILE_AGE_MS_MAX = 2000         # after a crash, while there is a shift
+STOP_MS_MAX = 60_000           # so much of a stop counts before the rest uses up the shift
 
 
 class SystemTime(ClockJumps):
@@ -60,7 +66,7 @@ class SystemTime(ClockJumps):
         self.stepped_ms = 0                        # when this node learned of the pending step forward
         self.own_due_ms = 0                        # of that step, if this node saw it happen
         self.is_starting = True                    # it has not known the time yet
-        self.starters: dict[int, ClockReport] = {}         # the reports that it has heard meanwhile
+        self.starters: dict[int, tuple[ClockReport, int]] = {}     # the reports heard meanwhile, and when
         self.floor_ms = floor_of(reached, env.store.greatest_hlc())
         self.is_disk_sound: bool | None = None     # it has nothing from the future; None: not checked yet
         super().__init__(env, keeper, stored, self.tell_change, tell_all)
@@ -83,7 +89,7 @@ class SystemTime(ClockJumps):
         self.setting, self.shift_ms = setting, setting.shift_ms
         self.me, self.voters = me, frozenset(voters)
         if self.is_starting:
-            self.settle_disks()
+            self.settle_start()
         if is_news and not self.confirms(setting):
             self.ask()
         self.decide()
@@ -99,6 +105,12 @@ class SystemTime(ClockJumps):
             wanted = ClockSetting(0, self.clock.due_ms if self.own_due_ms else self.setting.due_ms)
         return None if wanted == self.setting else wanted
 
+    def trust(self) -> None:
+        """An operator says that this node's system clock is right, while most members are down."""
+        if not self.keeper.agreed and self.report().flags & AFTER_STOP:
+            self.start_at(time_after_stop(self.system_ms, self.floor_ms, self.shift_ms))
+        self.keeper.trust()
+
     def reached(self) -> bytes | None:
         """Return the present content for FILE, or None if the file has to stay as it is."""
         return b"%d" % self.clock.now_ms if self.is_disk_sound and self.keeper.agreed else None
@@ -107,19 +119,24 @@ class SystemTime(ClockJumps):
 
     def report(self) -> ClockReport:
         report = super().report()
-        if self.is_starting and self.setting is not None and self.is_ahead(self.floor_ms):
+        if not self.is_starting or self.setting is None:
+            return report
+        if self.is_ahead(self.floor_ms):
             return ClockReport(self.floor_ms, report.system_ms, report.flags | FROM_DISK)
+        if self.floor_ms and not self.astray_ms and not self.is_near(
+                time_after_stop(self.system_ms, self.floor_ms, self.shift_ms), self.clock.now_ms):
+            return ClockReport(self.floor_ms, report.system_ms, report.flags | AFTER_STOP)
         return report
 
     def hear(self, member: int, report: ClockReport) -> None:
         was_in_doubt = self.is_in_doubt
         if self.is_starting and self.setting is not None and report.system_ms:
-            self.starters[member] = report
-            if not self.settle_disks():
+            self.starters[member] = report, self.env.monotonic_ms
+            if not self.settle_start():
                 return
             if self.keeper.agreed:
                 self.on_change()
-        if report.flags & FROM_DISK:
+        if report.flags & (FROM_DISK | AFTER_STOP):
             report = report._replace(time_ms=report.system_ms + self.shift_ms)
         if self.is_starting and self.has_other_shift(report):
             return
@@ -226,19 +243,54 @@ class SystemTime(ClockJumps):
 
     # -- a start ------------------------------------------------------------------------------
 
+    def settle_start(self) -> bool:
+        """Allow for clocks that were set during the stop. Return False while too few members are heard."""
+        return self.settle_disks() and self.settle_stop()
+
+    def start_reports(self) -> list[ClockReport]:
+        """Return this node's report, and then those of the other voters as they would be now."""
+        reports = [self.report()]
+        for member, (report, heard_ms) in self.starters.items():
+            if member != self.me and member in self.voters:
+                later = report.later(self.env.monotonic_ms - heard_ms)
+                is_of_disk = report.flags & (FROM_DISK | AFTER_STOP)
+                reports.append(later._replace(time_ms=report.time_ms) if is_of_disk else later)
+        return reports
+
     def settle_disks(self) -> bool:
         """Go on from the latest disk if most are ahead of their clocks. Return False while that is open."""
-        reports = [self.report(), *(report for member, report in self.starters.items()
-                                    if member != self.me and member in self.voters)]
-        floors_ms = [report.time_ms for report in reports if report.flags & FROM_DISK]
+        reports = self.start_reports()
+        floors_ms = [report.time_ms for report in reports if report.flags & FROM_DISK
+                     or (report.flags & AFTER_STOP and self.is_ahead(report.time_ms))]
         if not floors_ms or any(report.is_confirmed for report in reports[1:]):
             return True
         if 2 * len(floors_ms) <= len(self.voters):
             return 2 * (len(reports) - len(floors_ms)) >= len(self.voters)
-        self.move(max(floors_ms) - self.clock.now_ms, {})
+        self.start_at(max(floors_ms))
+        return True
+
+    def settle_stop(self) -> bool:
+        """Let the stop use up the shift, as far as every member's time allows. Return False while that is
+        open. A running member with this node's system clock knows better, and is followed."""
+        reports = self.start_reports()
+        floors_ms = [report.time_ms for report in reports if report.flags & AFTER_STOP]
+        if not floors_ms or not self.shift_ms or self.astray_ms:
+            return True
+        sharers = [report for report in reports if self.is_near(report.system_ms, self.system_ms)]
+        running_ms = [report.time_ms for report in reports[1:] if report.is_confirmed]
+        if 2 * len(sharers) <= len(self.voters) or any(report.is_confirmed for report in sharers[1:]):
+            return bool(running_ms)
+        times_ms = running_ms or [time_after_stop(self.system_ms, max(floors_ms), self.shift_ms),
+                                  *(report.time_ms for report in reports if not report.flags & AFTER_STOP)]
+        time_ms = max(self.system_ms, *times_ms)
+        if time_ms < self.clock.now_ms - self.clock.drift_ms_max:
+            self.start_at(time_ms)
+        return True
+
+    def start_at(self, time_ms: int) -> None:
+        self.move(time_ms - self.clock.now_ms, {})
         self.clock.offset_ms = max(-self.lead_ms, 0)
         self.keeper.trust()
-        return True
 
     def has_other_shift(self, report: ClockReport) -> bool:
         """Return whether a starting member lacks this node's shift. One of the two is about to get a newer
@@ -254,6 +306,16 @@ class SystemTime(ClockJumps):
 
     def is_ahead(self, time_ms: int) -> bool:
         return bool(time_ms > self.clock.now_ms + self.clock.drift_ms_max)
+
+
+def time_after_stop(system_ms: int, floor_ms: int, shift_ms: int) -> int:
+    """Return the store's time at a start. `floor_ms` is the latest time on the disks.
+
+    A system clock that has reached it may have been corrected, and needs no shift. Otherwise a short stop
+    counts in full, so that a restart moves no deadline. The result is never before the time of the stop."""
+    has_reached = system_ms >= floor_ms - FILE_AGE_MS_MAX
+    time_ms = max(system_ms, floor_ms + (FILE_AGE_MS_MAX if has_reached else STOP_MS_MAX))
+    return min(time_ms, system_ms + shift_ms)
 
 
 def floor_of(reached: bytes | None, greatest_hlc: int) -> int:

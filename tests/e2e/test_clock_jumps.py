@@ -119,6 +119,13 @@ def test_all_are_set_back_while_they_run_and_while_they_are_stopped(tmp_path, cl
                                for node in cluster.nodes))
         check_time(cluster.nodes, -3 * HOUR_MS)
         assert [correction_ms(node) for node in cluster.nodes] == pytest.approx([0] * 3, abs=500)
+        for node in cluster.nodes:
+            assert node.stop() == 0
+        clock.shift(0)
+        restart(cluster, clock)
+        eventually(lambda: all(node.client().info("cluster")["clock_shift_ms"] < 60_000
+                               for node in cluster.nodes))
+        check_time(cluster.nodes, 0)
 
 
 def test_a_single_node_follows_steps_in_the_same_way(tmp_path, clock):

@@ -23,7 +23,14 @@ def days_ahead(folder, stamped_days):
 
 
 def test_it_goes_on_from_its_latest_timestamp(tmp_path):
-    assert [days_ahead(tmp_path, days) for days in (-1, 5, -1)] == [0, 5, 5]
+    assert [days_ahead(tmp_path, days) for days in (-1, 5, 5)] == [0, 5, 5]
+
+
+@pytest.mark.parametrize(("reached_days", "shift_days"), [(5, 5), (2, 2), (0, 0), (-1, 0)])
+def test_a_stop_uses_up_the_shift_but_the_time_never_goes_back(tmp_path, reached_days, shift_days):
+    (tmp_path / FILE).write_text(f"{5 * DAY_MS} 0")
+    (tmp_path / REACHED_FILE).write_text(str(time.time_ns() // 1_000_000 + reached_days * DAY_MS))
+    assert [days_ahead(tmp_path, -1) for _ in range(2)] == [shift_days] * 2
 
 
 def test_future_timestamps_of_an_earlier_release_end_no_ttl(tmp_path):

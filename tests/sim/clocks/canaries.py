@@ -10,6 +10,7 @@
     selfish     clients see the node's own system clock
     hasty       TTLs are dated as if a step forward would never count
     amnesiac    a start ignores the time on the disks
+    stale       a start adds the shift to clocks that were corrected
 """
 
 from contextlib import nullcontext
@@ -50,4 +51,5 @@ CANARIES = {
     "selfish": partial(patch.object, SystemTime, "elected_ms", lambda time: -time.lead_ms),
     "hasty": partial(patch.object, SystemTime, "use_offset", never_expect_jump),
     "amnesiac": partial(patch.object, SystemTime, "settle_disks", lambda _: True),
+    "stale": partial(patch.object, SystemTime, "settle_stop", lambda _: True),
 }

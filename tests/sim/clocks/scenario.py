@@ -5,7 +5,8 @@ from dataclasses import dataclass
 from tests.sim.clock import stream
 from tests.sim.scenario import Options
 
-LAYOUTS = ("ahead", "undone", "minority", "back", "suspend", "sleeper", "false suspend", "stopped")
+LAYOUTS = ("ahead", "undone", "minority", "back", "suspend", "sleeper", "false suspend", "stopped",
+           "corrected")
 SIZES = {"minority": (3, 5), "false suspend": (2, 3, 5), "sleeper": (3, 5)}
 
 

@@ -15,6 +15,7 @@ pytestmark = pytest.mark.slow
     ("minority", 3, "none", True), long("minority", 5, "one", False), ("back", 3, "one", True),
     ("back", 3, "all", False), long("back", 5, "all", True), ("stopped", 3, "all", True),
     long("stopped", 1, "all", False), long("stopped", 5, "all", False),
+    ("corrected", 3, "all", True), long("corrected", 5, "all", False),
     ("suspend", 1, "none", False), ("suspend", 5, "none", False), ("sleeper", 3, "none", False),
     ("false suspend", 3, "none", True), long("false suspend", 5, "none", False)])
 def test_a_history_passes(layout, nodes, restarts, has_absent):
@@ -25,6 +26,7 @@ def test_a_history_passes(layout, nodes, restarts, has_absent):
     ("impatient", "undone", "^holds"), ("stubborn", "ahead", "^follows"), ("gullible", "minority", "^holds"),
     ("forgetful", "undone", "^holds"), ("unaware", "suspend", "^follows"),
     ("credulous", "false suspend", "^holds"), ("dreaming", "sleeper", "^ordered"),
-    ("selfish", "minority", "^current"), ("hasty", "ahead", "^full"), ("amnesiac", "stopped", "^holds")])
+    ("selfish", "minority", "^current"), ("hasty", "ahead", "^full"), ("amnesiac", "stopped", "^holds"),
+    ("stale", "corrected", "^holds")])
 def test_a_canary_is_caught(search, canary, layout, what):
     search.catch(lambda seed: clocks(seed, layout, nodes=3, restarts="all", has_absent=False), canary, what)

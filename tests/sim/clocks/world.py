@@ -5,6 +5,7 @@
     minority       fewer than half of the clocks are stepped, in either direction
     back           most or all clocks are stepped back, and forward again after more than a minute
     stopped        all clocks are stepped back while all nodes are stopped
+    corrected      the same, and most or all clocks are corrected during a second stop
     suspend        all machines sleep for hours
     sleeper        the leader's machine sleeps while the others write, and may wake up cut off
     false suspend  at most half of the machines report a suspend that did not happen
@@ -27,6 +28,7 @@ from collections import Counter
 from dataclasses import replace
 
 from cluster.members.clock_jumps import STEADY_MS
+from cluster.members.system_time import FILE_AGE_MS_MAX
 from tests.sim.clock import EPOCH_MS
 from tests.sim.clocks.canaries import CANARIES
 from tests.sim.clocks.client import HOUR_MS, SPREAD_MS, TOLERANCE_MS, Checker, Client
@@ -134,7 +136,7 @@ class ClockWorld(SimulatedCluster):
         self.step(stepped, -self.jump_ms)
         self.begin_ttls(stepped[-1])
         self.restart_some()
-        self.check_deadlines()
+        self.check_deadlines(-self.jump_ms)
         self.wait_ms(STEADY_MS + NOTICE_MS)
         self.check_ttls()
         self.step(stepped, self.jump_ms)
@@ -150,10 +152,26 @@ class ClockWorld(SimulatedCluster):
         for machine in self.machines:
             self.set_clock(machine, -self.jump_ms)
         self.start(self.present)
-        self.check_deadlines()
+        self.check_deadlines(-self.jump_ms)
         self.begin_ttls(self.present[0])
         self.wait_ms(NOTICE_MS)
         self.check_ttls()
+
+    def live_corrected(self):
+        self.live_stopped()
+        self.let_key_expire()
+        corrected = self.most()
+        for machine in self.present:
+            machine.crash(False)
+        self.wait_ms(FILE_AGE_MS_MAX)
+        for machine in self.machines:
+            if machine in corrected or machine not in self.present:
+                self.set_clock(machine, self.jump_ms)
+        self.start(self.present)
+        self.check_deadlines(0)
+        left_ms = self.connect(self.present[0].number).call("PTTL", TTLS_MS[-1])
+        demand(left_ms > self.ends_ms[TTLS_MS[-1]] - self.loop.now_ms - self.checker.tolerance_ms, "full",
+               f"the longest TTL has {left_ms} ms left")
 
     def live_suspend(self):
         self.skip(self.machines)
@@ -214,9 +232,9 @@ class ClockWorld(SimulatedCluster):
         for number in range(4 * self.options.nodes):       # so that each disk has a later time
             client.call("SET", f"later {number}", 1)
 
-    def check_deadlines(self):
+    def check_deadlines(self, off_ms):
         self.wait_ms(2 * SPREAD_MS)
-        deadline_ms = EPOCH_MS + self.loop.now_ms - self.jump_ms + 4000
+        deadline_ms = EPOCH_MS + self.loop.now_ms + off_ms + 4000
         self.connect(self.present[0].number).call("SET", "dated", 1, "PXAT", deadline_ms)
         for machine in self.present:
             client = self.connect(machine.number)

@@ -8,8 +8,8 @@ from collections.abc import Callable
 from typing import Any
 
 from cluster.collections.stream import LEAST, Stream
-from cluster.versions.unix_time import stored_moment, unix_moment
 from resp_kv.commands.streams.name_limit import check_copies
+from resp_kv.commands.streams.times import stored_time, unix_time
 from resp_kv.rdb.content import Content, in_memory
 from resp_kv.rdb.decoding import stream_entries, stream_state
 from resp_kv.rdb.reader import Reader
@@ -21,10 +21,10 @@ WORD_LENGTH_BYTES = 4
 def content_of(stream: Stream, clock: Any) -> Content:
     groups, pending = [], PendingEntries(may_spill=False)
     for number, (name, stored) in enumerate(sorted(stream.groups.items())):
-        consumers = {one.name: Consumer(unix_moment(clock, one.seen_ms), unix_moment(clock, one.active_ms))
+        consumers = {one.name: Consumer(unix_time(clock, one.seen_ms), unix_time(clock, one.active_ms))
                      for one in stored.consumers.values()}
         groups.append(Group(number, name, stored.last_id, stored.entries_read, consumers))
-        pending.add(groups[-1], [(id, one.consumer.name, unix_moment(clock, one.delivered_ms), one.count)
+        pending.add(groups[-1], [(id, one.consumer.name, unix_time(clock, one.delivered_ms), one.count)
                                  for id, one in stored.pending.slice(0, len(stored.pending))])
     state = StreamState(stream.last_id, Counters(stream.entries_added, stream.deleted_id), groups, pending)
     return in_memory(Stream.name, stream.entries.slice(0, len(stream)), state)
@@ -56,7 +56,7 @@ def _add_group(stream: Stream, group: Group, state: StreamState, clock: Any) -> 
     stored = stream.groups[group.name]
     for name, times in group.consumers.items():
         consumer = stream.consumer_named(stored, name)
-        consumer.seen_ms, consumer.active_ms = (stored_moment(clock, time_ms) for time_ms in times)
+        consumer.seen_ms, consumer.active_ms = (stored_time(clock, time_ms) for time_ms in times)
         stream.note_consumer(stored, consumer)
     for id, name, delivered_ms, count in state.pending.of(group):
-        stream.deliver(stored, id, stored.consumers[name], stored_moment(clock, delivered_ms), count)
+        stream.deliver(stored, id, stored.consumers[name], stored_time(clock, delivered_ms), count)

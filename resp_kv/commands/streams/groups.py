@@ -5,6 +5,7 @@ from resp_kv.commands import parsing
 from resp_kv.commands.help import help_command
 from resp_kv.commands.streams import bodies, ids
 from resp_kv.commands.streams.entries import stream_command
+from resp_kv.commands.streams.times import stored_now
 from resp_kv.commands.table import arg, container, family
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import OK, counter
@@ -110,7 +111,7 @@ def createconsumer(client, args):
     stream, group = existing(client, args)
     if args[4] in group.consumers:
         return 0
-    stream.see_consumer(group, args[4], client.node.now_ms)
+    stream.see_consumer(group, args[4], stored_now(client.node))
     client.keyspace.keep(args[2], stream)
     return 1
 

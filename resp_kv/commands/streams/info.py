@@ -3,12 +3,12 @@
 from functools import partial
 
 from cluster.collections.stream import UNKNOWN, Stream
-from cluster.versions.unix_time import unix_moment
 from resp_kv.commands import parsing
 from resp_kv.commands.help import help_command, wrong_subcommand
 from resp_kv.commands.streams import ids
 from resp_kv.commands.streams.entries import shown_entry
 from resp_kv.commands.streams.groups import lag, text
+from resp_kv.commands.streams.times import idle_ms, unix_time
 from resp_kv.commands.table import arg, container, family
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import counter
@@ -66,7 +66,7 @@ def whole_group(client, stream, group, count):
         "name": group.name, "last-delivered-id": ids.shown(group.last_id),
         "entries-read": None if group.entries_read == UNKNOWN else group.entries_read,
         "lag": lag(stream, group, client.node.traffic.replicated), "pel-count": len(group.pending),
-        "pending": [[ids.shown(id), each.consumer.name, unix_moment(clock, each.delivered_ms),
+        "pending": [[ids.shown(id), each.consumer.name, unix_time(clock, each.delivered_ms),
                      counter(each.count)] for id, each in pending],
         "consumers": [whole_consumer(each, count, clock) for _, each in sorted(group.consumers.items())],
     }
@@ -75,9 +75,9 @@ def whole_group(client, stream, group, count):
 def whole_consumer(consumer, count, clock):
     pending = consumer.pending.slice(0, count or len(consumer.pending))
     return {
-        "name": consumer.name, "seen-time": unix_moment(clock, consumer.seen_ms),
-        "active-time": unix_moment(clock, consumer.active_ms), "pel-count": len(consumer.pending),
-        "pending": [[ids.shown(id), unix_moment(clock, each.delivered_ms), counter(each.count)]
+        "name": consumer.name, "seen-time": unix_time(clock, consumer.seen_ms),
+        "active-time": unix_time(clock, consumer.active_ms), "pel-count": len(consumer.pending),
+        "pending": [[ids.shown(id), unix_time(clock, each.delivered_ms), counter(each.count)]
                     for id, each in pending],
     }
 
@@ -103,11 +103,10 @@ def info_consumers(client, args):
     if group is None:
         raise CommandError(
             f"NOGROUP No such consumer group '{text(args[3])}' for key name '{text(args[2])}'")
-    now_ms = client.node.now_ms
     return [{
         "name": consumer.name, "pending": len(consumer.pending),
-        "idle": counter(max(now_ms - consumer.seen_ms, 0)),
-        "inactive": -1 if consumer.active_ms < 0 else max(now_ms - consumer.active_ms, 0),
+        "idle": counter(idle_ms(client.node, consumer.seen_ms)),
+        "inactive": -1 if consumer.active_ms < 0 else idle_ms(client.node, consumer.active_ms),
     } for _, consumer in sorted(group.consumers.items())]
 
 

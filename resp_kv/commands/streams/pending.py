@@ -3,10 +3,9 @@
 from collections import Counter
 
 from cluster.collections.stream import LEAST, MOST
-from cluster.versions.unix_time import stored_moment
 from resp_kv.commands import parsing
 from resp_kv.commands.reply_limit import ReplyBudget
-from resp_kv.commands.streams import ids
+from resp_kv.commands.streams import ids, times
 from resp_kv.commands.streams.entries import read, shown_entry, stream_command
 from resp_kv.commands.streams.groups import no_such_group, text
 from resp_kv.commands.streams.name_limit import check_copies, has_long_name
@@ -61,9 +60,9 @@ def xpending(client, args):
         if words[3] not in group.consumers:
             return []
         pending = group.consumers[words[3]].pending
-    now_ms, found = client.node.now_ms, []
+    found = []
     for id, each in in_portions(pending, first, last, min(count, PORTION_MAX)):
-        idle_ms = max(now_ms - each.delivered_ms, 0)
+        idle_ms = times.idle_ms(client.node, each.delivered_ms)
         if idle_ms >= least_idle_ms:
             found.append([ids.shown(id), each.consumer.name, idle_ms, counter(each.count)])
             if len(found) == count:
@@ -89,9 +88,10 @@ def summary(group):
 
 
 class ClaimOptions:
-    """The words behind the ids of XCLAIM. `delivered_ms` None: now."""
+    """The words behind the ids of XCLAIM. `delivered_ms` is the time to store."""
 
-    def __init__(self, words, now_ms, clock):
+    def __init__(self, words, node):
+        now_ms = node.unix_ms
         self.delivered_ms = self.count = None
         self.force = self.only_ids = False
         self.last_id = LEAST
@@ -104,14 +104,15 @@ class ClaimOptions:
                 self.only_ids = True
             elif token in (b"IDLE", b"TIME", b"RETRYCOUNT", b"LASTID") and more:
                 at += 1
-                self.take(token, words[at], now_ms, clock)
+                self.take(token, words[at], now_ms)
             else:
                 raise CommandError(f"ERR Unrecognized XCLAIM option '{text(words[at])}'")
             at += 1
         if self.delivered_ms is None or not 0 <= self.delivered_ms <= now_ms:
             self.delivered_ms = now_ms
+        self.delivered_ms = times.stored_time(node.clock, self.delivered_ms)
 
-    def take(self, token, word, now_ms, clock):
+    def take(self, token, word, now_ms):
         if token == b"LASTID":
             self.last_id = ids.parsed(word)
             return
@@ -119,7 +120,7 @@ class ClaimOptions:
         if token == b"RETRYCOUNT":
             self.count = None if number < 0 else number
         else:
-            self.delivered_ms = now_ms - number if token == b"IDLE" else stored_moment(clock, number)
+            self.delivered_ms = now_ms - number if token == b"IDLE" else number
 
 
 @stream_command(
@@ -140,12 +141,12 @@ def xclaim(client, args):
     while at < len(args) and (id := id_or_none(args[at])) is not None:
         wanted.append(id)
         at += 1
-    now_ms = client.node.now_ms
-    options = ClaimOptions(args[at:], now_ms, client.node.clock)
+    now_ms = times.stored_now(client.node)
+    options = ClaimOptions(args[at:], client.node)
     if not options.only_ids and len(set(wanted)) < len(wanted):
         budget = ReplyBudget(client)
-        for id, times in Counter(wanted).items():
-            budget.charge(stream.entries.get(id), times - 1)
+        for id, repeats in Counter(wanted).items():
+            budget.charge(stream.entries.get(id), repeats - 1)
     if has_long_name(group.name, args[3]):
         check_names(group, args[3], [id for id in set(wanted) if stream.entries.get(id) is not None
                                      and (options.force or group.pending.get(id) is not None)])
@@ -153,7 +154,7 @@ def xclaim(client, args):
         stream.move_group(group, options.last_id, group.entries_read)
     consumer = stream.see_consumer(group, args[3], now_ms)
     claimed = [id for id in wanted
-               if claim(stream, group, consumer, id, options, now_ms, least_idle_ms)]
+               if claim(stream, group, consumer, id, options, client.node, least_idle_ms)]
     if claimed:
         stream.see_consumer(group, args[3], now_ms, active=True)
     client.keyspace.keep(args[1], stream)
@@ -175,7 +176,7 @@ def id_or_none(word):
         return None
 
 
-def claim(stream, group, consumer, id, options, now_ms, least_idle_ms):
+def claim(stream, group, consumer, id, options, node, least_idle_ms):
     """Whether the consumer has the entry now. One that was deleted is forgotten."""
     pending = group.pending.get(id)
     if stream.entries.get(id) is None:
@@ -183,7 +184,7 @@ def claim(stream, group, consumer, id, options, now_ms, least_idle_ms):
         return False
     if pending is None and not options.force:
         return False
-    if pending is not None and max(now_ms - pending.delivered_ms, 0) < least_idle_ms:
+    if pending is not None and times.idle_ms(node, pending.delivered_ms) < least_idle_ms:
         return False
     count = 1 if pending is None else pending.count
     if options.count is not None:
@@ -215,9 +216,9 @@ def xautoclaim(client, args):
     if has_long_name(group.name, args[3]):
         looked_at = group.pending.between(first, MOST, count * LOOKED_AT_FOR_EACH)
         check_names(group, args[3], [id for id, each in looked_at if each.consumer.name != args[3]][:count])
-    now_ms = client.node.now_ms
+    now_ms = times.stored_now(client.node)
     consumer = stream.see_consumer(group, args[3], now_ms)
-    options = ClaimOptions([b"JUSTID"] if only_ids else [], now_ms, client.node.clock)
+    options = ClaimOptions([b"JUSTID"] if only_ids else [], client.node)
     claimed, deleted, following = [], [], None
     looked_at_max = count * LOOKED_AT_FOR_EACH
     for looked_at, (id, _) in enumerate(group.pending.between(first, MOST, looked_at_max + 1)):
@@ -227,7 +228,7 @@ def xautoclaim(client, args):
         if stream.entries.get(id) is None:
             stream.acknowledge(group, id)
             deleted.append(id)
-        elif claim(stream, group, consumer, id, options, now_ms, least_idle_ms):
+        elif claim(stream, group, consumer, id, options, client.node, least_idle_ms):
             claimed.append(id)
     if claimed:
         stream.see_consumer(group, args[3], now_ms, active=True)

@@ -10,6 +10,7 @@ from resp_kv.commands.streams.bodies import ReadOptions as ReadOptions
 from resp_kv.commands.streams.entries import shown_entry, stream_command
 from resp_kv.commands.streams.groups import text
 from resp_kv.commands.streams.name_limit import check_copies, has_long_name
+from resp_kv.commands.streams.times import idle_ms, stored_now
 from resp_kv.commands.table import KEYS, arg
 from resp_kv.errors import CommandError
 from resp_kv.messages.misses import lookups_of
@@ -157,7 +158,7 @@ def xreadgroup(client, args):
     streams, wanted = opened(client, options)
     if not options.without_pending and has_long_name(options.group, options.consumer):
         check_names(options, streams, wanted)
-    found, now_ms = [], client.node.now_ms
+    found, now_ms = [], stored_now(client.node)
     for key, id in zip(options.keys, wanted, strict=True):
         stream = streams[key]
         group = stream.groups[options.group]
@@ -170,7 +171,7 @@ def xreadgroup(client, args):
             stream.hand_out(group, [id for id, _ in entries], options.consumer, now_ms, is_alone,
                             client.keyspace.stamp if options.without_pending else None)
             found.append((key, list(map(shown_entry, entries))))
-        elif is_alone or not is_still_waiting(group, options, now_ms):
+        elif is_alone or not is_still_waiting(group, options, client.node):
             stream.see_consumer(group, options.consumer, now_ms)
     keep_all(client, streams)
     return reply(client, options, [options.group] * len(wanted), found)
@@ -197,11 +198,12 @@ def keep_all(client, streams):
         client.keyspace.keep(key, stream)
 
 
-def is_still_waiting(group, options, now_ms):
+def is_still_waiting(group, options, node):
     """On a cluster each write wakes a blocked consumer. If it wrote its time whenever it found nothing, it
     would wake itself without end."""
     consumer = group.consumers.get(options.consumer)
-    return options.block_ms is not None and consumer is not None and now_ms - consumer.seen_ms < SEEN_EVERY_MS
+    return (options.block_ms is not None and consumer is not None
+            and idle_ms(node, consumer.seen_ms) < SEEN_EVERY_MS)
 
 
 def again(stream, group, consumer, id, count, now_ms):

@@ -11,6 +11,7 @@ from cluster.collections.document import SUBKEY
 from cluster.collections.expiring_hash import deadline_item_name, stored_deadline
 from cluster.versions.unix_time import UnixClock, unix_deadline, unix_moment
 from cluster.versions.value_types import DOCUMENT, HASH, LIST, SET, SORTED_SET, STREAM, UnknownType
+from resp_kv.commands.streams.times import unix_time
 from resp_kv.rdb.content import Content
 from resp_kv.rdb.documents import written_document
 from resp_kv.rdb.encoding import OLDEST_VERSION
@@ -125,7 +126,7 @@ def state_of(entries: Pairs, loose: Pairs, clock: UnixClock) -> StreamState:
         if name not in groups:
             known = stream.group_named(name)
             groups[name] = Group(len(groups), name, known.last_id, known.entries_read, {
-                one.name: Consumer(unix_moment(clock, one.seen_ms), unix_moment(clock, one.active_ms))
+                one.name: Consumer(unix_time(clock, one.seen_ms), unix_time(clock, one.active_ms))
                 for one in known.consumers.values()})
         return groups[name]
 
@@ -137,7 +138,7 @@ def state_of(entries: Pairs, loose: Pairs, clock: UnixClock) -> StreamState:
             consumer = text[streams.DELIVERED.size:]
             group.consumers.setdefault(consumer, Consumer(0, -1))
             delivered_ms, count = streams.DELIVERED.unpack_from(text)
-            pending.add(group, [(subkey[-streams.ID.size:], consumer, unix_moment(clock, delivered_ms),
+            pending.add(group, [(subkey[-streams.ID.size:], consumer, unix_time(clock, delivered_ms),
                                  count)])
     last_id = max(stream.last_id, max((id for id, _ in entries()), default=streams.LEAST))
     counters = Counters(stream.entries_added, stream.deleted_id)

@@ -72,6 +72,24 @@ def test_an_older_ttl_is_untouched_until_a_step_forward_counts(rig, step_ms):
 
 
 @steps
+@pytest.mark.parametrize("line", ["XREADGROUP GROUP g c STREAMS s >", "XCLAIM s g c 0 1-0 FORCE",
+                                  "XCLAIM s g c 0 1-0 FORCE IDLE 0"])
+def test_a_delivery_after_a_step_does_not_gain_it(rig, step_ms, line):
+    rig.run("XADD", "s", "1-0", "f", "v")
+    rig.run("XGROUP", "CREATE", "s", "g", 0)
+    now_ms = step(rig, step_ms)
+    run(rig, line)
+    for idle_ms in 34_000, 68_000:
+        wait(rig, 34_000)
+        rig.run("RESTORE", "s", 0, rig.run("DUMP", "s"), "REPLACE")
+        assert rig.run("XPENDING", "s", "g", "-", "+", 1)[0][2] == idle_ms
+        assert str(rig.run("XINFO", "CONSUMERS", "s", "g")).count(f" {idle_ms}") == 2
+        assert str(now_ms) in str(rig.run("XINFO", "STREAM", "s", "FULL"))
+        assert rig.run("XAUTOCLAIM", "s", "g", "other", idle_ms + 1, 0, "JUSTID")[1] == []
+    assert rig.run("XAUTOCLAIM", "s", "g", "other", 68_000, 0, "JUSTID")[1] == [b"1-0"]
+
+
+@steps
 def test_streams_and_payloads_have_unix_times(rig, step_ms):
     now_ms = step(rig, step_ms)
     id = rig.run("XADD", "s", "*", "f", "v")

@@ -5,6 +5,7 @@ import redis
 
 from tests.e2e.cluster import SECRET, accepted
 from tests.e2e.server import eventually
+from tests.e2e.shifted_clock import Clock
 from tests.e2e.test_shared_users import ADMIN, AFTER, BEFORE, USERS, ConfiguredNode, logins, revoke
 
 ALICE = "alice on >a ~* +@all"
@@ -102,6 +103,20 @@ def test_another_password_in_the_aclfile_may_come_from_a_save_but_hides_no_edit(
         conf.write_text(conf.read_text().replace("pass old", "pass third"))
         with pytest.raises(RuntimeError, match="would stay valid"):
             node.start()
+
+
+def test_an_edit_replaces_a_password_that_was_set_after_a_step_back(tmp_path):
+    (conf := tmp_path / "conf").write_text(f"user {ALICE}\n")
+    clock = Clock(tmp_path)
+    with ConfiguredNode(tmp_path, *STANDALONE) as node:
+        node.stop()
+        node.start(env=clock.environment)
+        eventually(lambda: accepted(lambda: node.client().set("key", 1)))
+        clock.shift(-3_600_000)
+        assert node.client().execute_command("ACL SETUSER alice >two") and node.stop() == 0
+        conf.write_text(conf.read_text().replace(">a", ">new"))
+        node.start(env=clock.environment)
+        assert can_log_in(node, "alice", "new") and not can_log_in(node, "alice", "two")
 
 
 def test_a_single_node_keeps_its_changes_and_takes_the_edits_of_its_files(tmp_path):

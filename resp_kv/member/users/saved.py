@@ -1,13 +1,14 @@
 """A node's saved users: users.json beside the data, and the operator's files (shell/users/sources.py).
 
     {"baseline": Baseline, "saved": {key: Entry}, "sources": {key: Entry}, "written": {key: timestamp},
-     "permanent": bool, "levels": bool}
+     "permanent": bool, "levels": bool, "times": {path: [file_ms, stored_ms]}}
 
 `baseline` and `saved` are those of the UserSet. `sources` is what the operator's files said when this node
 last read or wrote them, with the timestamp that each key had then. Whatever they say differently at the next
 start is an edit. `written` has the timestamps of the saves that those files have received.
 `permanent` says that the node shares whatever its directives say, and `levels` that `sources` includes the
 levels. Release 0.4.0 ignores both. emptied.py adds fields that tell an empty file from an edit.
+`times` dates the files (shell/users/edit_times.py), and may be absent.
 
 Only a settled set is stored. A node that has none starts from the operator's files alone. Between a
 comparison of users and the beginning, the file is {"accepted": number, "sources": {key: rules}}.
@@ -79,6 +80,7 @@ class SavedUsers:
         written = {key: int(at_ms) for key, at_ms in fields["written"].items()}
         known = entries_in(fields["sources"])
         self.emptied.take(fields, {key: entry.rules for key, entry in known.items()})
+        self.sources.resume_times(fields.get("times", {}))
         self.known, self.written = known, written
         self.user_set = user_set
         self.is_permanent = bool(fields.get("permanent"))
@@ -103,12 +105,17 @@ class SavedUsers:
             edited = differing(values, {key: entry.rules for key, entry in self.known.items()})
             if self.node.host.processes is not None:
                 edited = self.node.host.processes.user_edits_among(edited, values)
-            self.user_set.merge(Update(True, saved={
-                key: Entry(max(self.sources.edited_ms(key), self.known.get(key, NO_ENTRY).at_ms + 1),
-                           values.get(key, ())) for key in edited if key not in put_back}))
+            self.user_set.merge(Update(True, saved={key: Entry(self.edit_ms(key), values.get(key, ()))
+                                                    for key in edited if key not in put_back}))
         self.report_empty_files()
         self.note_sources()
         self.store()
+
+    def edit_ms(self, key: str) -> int:
+        """Return the timestamp of an edit. It follows what this node had saved before, even if the clock has
+        been set meanwhile."""
+        earlier = self.user_set.saved if self.sources.is_edited_since_record(key) else self.known
+        return max(self.sources.edited_ms(key), earlier.get(key, NO_ENTRY).at_ms + 1)
 
     def resume_provisionally(self) -> None:
         """On joining: what commands have changed since the start counts beside any founder's files."""
@@ -250,10 +257,11 @@ class SavedUsers:
 
     def write_own(self) -> None:
         if self.user_set.is_settled:
+            times = self.sources.record_times()
             self.file.write(json.dumps({
                 "baseline": self.user_set.baseline, "saved": self.user_set.saved, "sources": self.known,
                 "written": self.written, "permanent": self.is_permanent, "levels": self.has_levels,
-                **self.emptied.fields(),
+                **self.emptied.fields(), **({"times": times} if times else {}),
             }, sort_keys=True).encode() + b"\n")
 
 

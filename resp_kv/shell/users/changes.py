@@ -1,6 +1,6 @@
 """Keeps a single node's changes of users over a restart, without writing the operator's files.
 
-    user-changes.json    {"changes": {key: Entry}, "sources": {key: rules}}
+    user-changes.json    {"changes": {key: Entry}, "sources": {key: rules}, "times": as in edit_times.py}
 
 `changes` has the keys (users/versions.py) in which the users differ from the files, and `sources` what the
 files said of those keys. A start applies a change only while the files still say that. So an edit takes
@@ -14,7 +14,6 @@ from an edit that would have no effect.
 import json
 import logging
 import os
-import time
 from collections.abc import Collection
 from contextlib import nullcontext
 from typing import Any
@@ -24,6 +23,7 @@ from resp_kv.node.other_nodes import OtherNodes
 from resp_kv.printable import printable
 from resp_kv.shell.durable_file import read_file, remove_file, replace_file
 from resp_kv.shell.folder_version import has_topology
+from resp_kv.shell.users.edit_times import FileTimes, file_times_in
 from resp_kv.shell.users.sources import UserSources
 from resp_kv.users.rules import RuleError
 from resp_kv.users.versions import (
@@ -75,7 +75,7 @@ class UserChanges(OtherNodes):
 
     def restore(self) -> list[str]:
         """Apply the recorded changes, and return the names of their users. Raises OSError."""
-        changes, known = read_record(self.directory)
+        changes, known, self.sources.times.recorded = read_record(self.directory)
         self.changes = {key: entry for key, entry in changes.items() if self.holds(key, entry, known)}
         values = self.found | {key: entry.rules for key, entry in self.changes.items()}
         define_users(self.node, values, self.changes, is_late=False)
@@ -87,10 +87,11 @@ class UserChanges(OtherNodes):
     def holds(self, key: str, entry: Entry, known: Values) -> bool:
         is_deletion = key.startswith(LOGIN) and not entry.rules
         return self.found.get(key, ()) == known.get(key) or (
-            is_deletion and key in self.found and entry.at_ms >= self.sources.edited_ms(key))
+            is_deletion and key in self.found and not self.sources.is_edited_since_record(key)
+            and entry.at_ms >= self.sources.edited_ms(key))
 
     def note_users_changed(self) -> None:
-        values, now_ms = values_of(self.node.users), int(time.time() * 1000)
+        values, now_ms = values_of(self.node.users), self.node.now_ms
         keys = [key for key in differing(values, self.found) if key in values or not key.startswith(RIGHTS)]
         if is_open(values[DEFAULT_LOGIN]) and not is_open(self.found[DEFAULT_LOGIN]):
             keys = [key for key in keys if key not in (DEFAULT_LOGIN, REQUIREPASS)]
@@ -127,20 +128,22 @@ class UserChanges(OtherNodes):
             keys.append(REQUIREPASS)
         if keys:
             sources = {key: self.found.get(key, ()) for key in keys}
-            replace_file(path, json.dumps({"changes": self.changes, "sources": sources}).encode() + b"\n")
+            record = {"changes": self.changes, "sources": sources, "times": self.sources.record_times()}
+            replace_file(path, json.dumps(record).encode() + b"\n")
         elif os.path.exists(path):
             remove_file(path)
 
 
-def read_record(directory: str) -> tuple[Entries, Values]:
-    """Return the changes, and what the files said of their keys. Raises OSError, also for a damaged record,
-    since a start without it could let a deleted user in."""
+def read_record(directory: str) -> tuple[Entries, Values, FileTimes]:
+    """Return the changes, what the files said of their keys, and the files' times. Raises OSError, also for a
+    damaged record, since a start without it could let a deleted user in."""
     path = os.path.join(directory, FILE)
     if (text := read_file(path)) is None:
-        return {}, {}
+        return {}, {}, {}
     try:
         fields = json.loads(text)
-        return entries_in(fields["changes"]), values_in(fields["sources"])
+        times = file_times_in(fields.get("times", {}))
+        return entries_in(fields["changes"]), values_in(fields["sources"]), times
     except (ValueError, TypeError, KeyError, AttributeError, OverflowError) as error:
         raise OSError(f"{path} is damaged ({error}): delete it to start with the files' users") from None
 

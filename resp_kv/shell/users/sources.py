@@ -5,8 +5,6 @@ known, or the next start would not recognize it.
 """
 
 import contextlib
-import os
-import time
 from typing import Any
 
 from resp_kv.config import loader, user_lines
@@ -16,6 +14,7 @@ from resp_kv.config.contradictions import unmet_levels
 from resp_kv.config.loader import ConfigurationError, Setting
 from resp_kv.printable import printable
 from resp_kv.shell.user_file import read_users, save_users
+from resp_kv.shell.users.edit_times import EditTimes, FileTimes, file_times_in
 from resp_kv.users.files import UsersError, lines_in, words_of
 from resp_kv.users.levels import DIRECTIVE, Levels, level_values, levels_in
 from resp_kv.users.origins import ACL_FILE, MAIN_FILE, ByFile, keys_of
@@ -33,7 +32,6 @@ from resp_kv.users.versions import (
 )
 
 DIRECTIVES = (REQUIREPASS, "user")
-FILE_TIME_LAG_MS = 10                  # the kernel stamps files with a clock that advances once a tick
 
 
 class UserSources:
@@ -47,6 +45,7 @@ class UserSources:
         self.acl_text: bytes = self.users.loaded_text
         self.channels: str = self.config.get("acl-pubsub-default")
         self.levels: Levels = self.config.get(DIRECTIVE)
+        self.times = EditTimes(node)
 
     def values(self) -> Values:
         """Return what a start with these sources would find. Raises UsersError."""
@@ -93,19 +92,34 @@ class UserSources:
         return False
 
     def edited_ms(self, key: str = "") -> int:
-        """Return when the sources of a key, or of all users, were last changed. Those that are no files
-        count as changed just now."""
-        now_ms, sources = int(time.time() * 1000), self.config.sources
-        if any(None in sources.get(name, ()) for name in directives_of(key)):
-            return now_ms
-        paths = {self.config.path, self.config.path_of("aclfile")}.union(*sources.values())
+        """Return when the sources of a key, or of all users, were last changed, in the store's time. Those
+        that are no files count as changed just now."""
+        return self.times.edited_ms(self.files_of(key))
+
+    def is_edited_since_record(self, key: str) -> bool:
+        """Return whether the sources of a key are known to be newer than the last `record_times`."""
+        paths = self.files_of(key)
+        return not paths or self.times.has_changed(paths)
+
+    def record_times(self) -> FileTimes:
+        """Return what to save with the users, for `resume_times` at the next start."""
+        return self.times.record(self.all_files())
+
+    def resume_times(self, fields: Any) -> None:
+        """Raises ValueError, TypeError, AttributeError, OverflowError."""
+        self.times.recorded = file_times_in(fields)
+
+    def files_of(self, key: str) -> list[str]:
+        """Return the files that can define a key, or none if the command line does."""
+        if any(None in self.config.sources.get(name, ()) for name in directives_of(key)):
+            return []
         if self.config.get("aclfile") and directives_of(key) == ("user",):
-            paths = {self.config.path_of("aclfile")}
-        times_ms = []
-        for path in filter(None, paths):
-            with contextlib.suppress(OSError):
-                times_ms.append(os.stat(path).st_ctime_ns // 1_000_000 + FILE_TIME_LAG_MS)
-        return min(now_ms, max(times_ms, default=now_ms))
+            return [str(self.config.path_of("aclfile"))]
+        return self.all_files()
+
+    def all_files(self) -> list[str]:
+        paths = {self.config.path, self.config.path_of("aclfile")}.union(*self.config.sources.values())
+        return sorted(str(path) for path in paths if path)
 
     def note_load(self, text: bytes) -> None:
         """ACL LOAD has read this from the file."""

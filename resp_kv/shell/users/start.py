@@ -77,6 +77,6 @@ def changed_and_known(config: Any, found: Values) -> tuple[Values, Values]:
     """The same for a single node (changes.py). The start itself reports a record that cannot be read."""
     with suppress(OSError):
         if config.get("cluster-autosave-users"):
-            changes, known = read_record(config.get("dir"))
+            changes, known, _ = read_record(config.get("dir"))
             return overlaid(found, changes), known
     return {}, {}

@@ -63,6 +63,15 @@ class FixedSources:
     def edited_ms(self, key=""):
         return 1
 
+    def is_edited_since_record(self, key):
+        return False
+
+    def record_times(self):
+        return {}
+
+    def resume_times(self, fields):
+        pass
+
     def note_load(self):
         pass
 

@@ -4,6 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from cluster.versions.unix_time import UnixClock
 from resp_kv import commands
 from resp_kv.config import config as configuration
 from resp_kv.member.users.saved import SavedUsers
@@ -18,7 +19,7 @@ ADMIN, APP = "user admin on >root +@all\n", "user app on >word +@all\n"
 def start(folder, text):
     (folder / "acl").write_text(text)
     config, table = configuration.read(["--aclfile", str(folder / "acl")]), commands.load()
-    node = SimpleNamespace(config=config, commands=table,
+    node = SimpleNamespace(config=config, commands=table, clock=UnixClock(),
                            users=Users(config, table, {}, lambda: read_users(config)))
     path = folder / "users.json"
     file = SimpleNamespace(read=lambda: path.read_bytes() if path.exists() else None, write=path.write_bytes)

@@ -50,6 +50,9 @@ class TimedSources(UserSources):
     def edited_ms(self, key=""):
         return min(self.files.edited_ms, self.files.machine.wall_ms())
 
+    def record_times(self):
+        return {}
+
     def write(self, values, **saved):
         self.files.touch()
         super().write(values, **saved)

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from resp_kv.errors import CommandError
 from resp_kv.member.protocol import CallHandler, PeerProtocol
-from resp_kv.member.users.shared import listed
+from resp_kv.member.users.shared import SharedUsers, listed
 from resp_kv.users.meaning import meaning_of_user
 from resp_kv.users.versions import (
     EARLIEST_MS,
@@ -52,8 +52,9 @@ class UserComparison(PeerProtocol):
 
     def share_equal_users(self, client: Any) -> Generator[int, None, None]:
         """Pause a client's command until the cluster shares its users, unless no member wants that. Raises
-        CommandError, and then nothing has changed."""
-        if self.node.others.shared_users:
+        CommandError, and then no user has changed."""
+        if shared := self.node.others.shared_users:
+            yield from self.save_earlier_changes(client, shared)
             return
         self.number = max(self.node.now_ms, self.number + 1)
         baseline = Baseline(values_of(self.node.users), self.sharing.saved.sources.edited_ms(), self.number)
@@ -64,6 +65,20 @@ class UserComparison(PeerProtocol):
         self.check(answers)
         self.sharing.begin(Update(True, baseline=baseline))
         yield from self.local.calls.call(client, [b"PING"])
+
+    def save_earlier_changes(self, client: Any, shared: SharedUsers) -> Generator[int, None, None]:
+        """Release 0.6.0 saved changes only on request, so a cluster that shares already may have some that a
+        restart of all nodes would undo. Raises CommandError."""
+        if not shared.saves_changes:
+            return
+        yield from shared.quorum.catch_up(client)
+        shared.quorum.check(client)
+        shared.save_unsaved()
+        try:
+            yield from shared.quorum.confirm(client, saved=False)
+        except CommandError as error:
+            raise CommandError("ERR the cluster version is not raised, because the users have to be saved "
+                               f"first: {str(error).removeprefix('ERR ')}") from None
 
     def ask_others(self, client: Any, baseline: Baseline) -> Generator[int, None, dict[int, Answer]]:
         """Raises CommandError. Nobody is asked while a member is down: that one may have begun, and a new

@@ -139,6 +139,11 @@ class SharedUsers(PeerProtocol):
         self.spread(b"NEW", self.user_set.save(self.user_set.live))
         self.saved.store()
 
+    def save_unsaved(self) -> None:
+        """Have all nodes save what they would have saved with `cluster-autosave-users` on from the start."""
+        self.spread(b"NEW", self.user_set.save(self.keys_to_save(self.user_set.live)))
+        self.saved.store()
+
     def publish(self, values: Values) -> None:
         is_alive = self.local.coordinator.roster.is_alive
         absent = [member for member in self.local.others() if not is_alive(member)]

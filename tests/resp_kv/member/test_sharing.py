@@ -183,6 +183,24 @@ def test_the_upgrade_needs_every_member_and_its_disk(members):
     assert members.states() == ["waiting"] * 3
 
 
+def test_the_upgrade_saves_the_changes_of_users_that_are_shared_already(members):
+    members.restart_all(BOB, cluster_autosave_users="no")
+    assert not members.upgrade()
+    members.do(1, "ACL", "DELUSER", "bob")
+    members.do(1, "ACL", "SETUSER", *EVE.split())
+    members.restart_all(BOB)
+    members.is_raised = False
+    file = members[2].sharing.saved.file
+    files, file.files = file.files, FullDisk()
+    assert "No space left" in members.upgrade()
+    file.files = files
+    members.settle()
+    members.settle()
+    assert not members.upgrade()
+    members.start_together([BOB], [BOB], [BOB])
+    assert {"login bob", "login eve"} & members.users().keys() == {"login eve"}
+
+
 def test_users_stay_separate_only_if_all_members_say_so(members):
     members.restart_all(cluster_shared_users="no")
     members.restart(1)

@@ -29,7 +29,9 @@ def stale_password(config: Any, default: Any, where: str) -> str:
     if agrees(default, config.get("requirepass")):
         return ""
     return (f"requirepass is not a password of the user default in {where}, whose own passwords would "
-            "stay valid: write >PASSWORD there in their place, or remove that line or requirepass")
+            "stay valid. If requirepass is outdated, as after ACL SAVE without CONFIG REWRITE, remove it or "
+            "give it the present password. Only if it is the newer one, write >PASSWORD in that line in "
+            "place of the others, or remove the line")
 
 
 def agrees(default: Any, digest: str) -> bool:

@@ -1,5 +1,7 @@
 """A node starts again with its users, with or without CONFIG REWRITE, wherever they were defined."""
 
+import shutil
+
 import pytest
 import redis
 
@@ -103,6 +105,25 @@ def test_another_password_in_the_aclfile_may_come_from_a_save_but_hides_no_edit(
         conf.write_text(conf.read_text().replace("pass old", "pass third"))
         with pytest.raises(RuntimeError, match="would stay valid"):
             node.start()
+
+
+@either_mode
+def test_the_files_of_a_replaced_password_start_an_empty_folder_or_say_how(tmp_path, mode):
+    (tmp_path / "conf").write_text(f"requirepass old\naclfile {tmp_path}/acl\n")
+    (tmp_path / "acl").write_text("")
+    with ConfiguredNode(tmp_path, *mode) as node:
+        client = node.client(password="old")
+        assert client.config_set("requirepass", "new") and client.acl_save() and node.stop() == 0
+        node.data.rename(tmp_path / "kept")
+        with pytest.raises(RuntimeError, match="If requirepass is outdated"):
+            node.start()
+        shutil.rmtree(node.data, ignore_errors=True)
+        (tmp_path / "kept").rename(node.data)
+        node.start()
+        assert node.client(password="new").config_rewrite() and node.stop() == 0
+        shutil.rmtree(node.data)
+        node.start()
+        assert logins(node) == {"default:new"}
 
 
 def test_an_edit_replaces_a_password_that_was_set_after_a_step_back(tmp_path):

@@ -182,7 +182,8 @@ cdef class IndexedReplica(Replica):
             self.note_stored(key)
             self.has_items = True
         if old is not new and index.cursor is not None and key >= index.cursor:
-            index.scan.note(key)
+            if index.scan is not None:     # after a failed read, the next scan begins at the cursor
+                index.scan.note(key)
         elif old is not new:
             try:
                 index.update(key, old, new)

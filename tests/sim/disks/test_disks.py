@@ -5,7 +5,8 @@ import pytest
 
 from tests.sim.disks.scenario import LAYOUTS, bank_disk, whole_disk
 from tests.sim.history import OK
-from tests.sim.run import world_of
+from tests.sim.run import options_of_seed, world_of
+from tests.sim.search import passed
 
 pytestmark = pytest.mark.slow
 
@@ -24,3 +25,7 @@ def test_a_history_passes(scenario, layout):
     ("no-return", "bad sectors", "does not return")])
 def test_a_canary_is_caught(search, canary, layout, what):
     search.catch_alone(lambda seed: whole_disk(seed, layout), canary, what)
+
+
+def test_an_item_is_stored_after_the_first_read_of_a_recount_has_failed():
+    passed(options_of_seed("whole-disk", 930007))

@@ -110,3 +110,25 @@ def test_a_vote_that_leaves_before_its_sync_is_caught():
     with pytest.raises(AssertionError, match="before its promise is synced"), simulated(
             "aaa", always=True, canary="eager-voter") as cluster:
         cluster.connect(0).call("INCR", "n")
+
+
+@pytest.mark.parametrize("database", [0, 1])
+def test_a_power_cut_of_all_nodes_loses_no_element_that_a_blocked_client_has_not_got(database):
+    """Only the leader stores at once whom a pop was for, and its disk is the last to sync."""
+    with simulated("aaa", always=True) as cluster:
+        slow_down(cluster.machines, 1)
+        cluster.connect(0, database).call("RPUSH", "queue", "job")
+        cluster.connect(0, database).call("INCR", "{queue}elect")
+        leader = leader_of(cluster, "queue", database)
+        cluster.wait_ms(20)
+        leader.sync_ms, replies = SYNC_MS, []
+        cluster.connect(leader.number, database).ask([("BLPOP", "queue", 0)], replies.append)
+        cluster.wait_ms(SYNC_MS // 5)
+        assert not replies
+        for machine in cluster.machines:
+            with patch.object(machine.random, "choice", lambda _: "nothing"):
+                machine.crash(True)
+        for machine in cluster.machines:
+            machine.start()
+        cluster.wait_ms(8000)
+        assert cluster.connect(0, database).call("LRANGE", "queue", 0, -1) == [b"job"]

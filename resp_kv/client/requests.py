@@ -13,8 +13,11 @@ first try. With a context, both may be there as siblings, which the next reader'
 one, the repetition replaces the first try and whatever others wrote in between.
 
 **update** is read, resolve, change, write with the context of what was read. A concurrent update is
-not overwritten: both become siblings. After a failure it begins with reading again. It reads the expiry too,
-and writes it back. KEEPTTL would not do: a key that expires while the function runs would stay for ever.
+not overwritten: both become siblings. After a failure it begins with reading again.
+
+It reads the expiry just before the write. A key without one is written with KEEPTTL. A deadline is written
+back instead, since KEEPTTL would keep for ever a key that ends before the write arrives. The expiry is also
+read before the function runs, for a key that has ended by the second reading.
 """
 
 import random
@@ -87,13 +90,17 @@ class Versions:
 
 @dataclass(frozen=True, slots=True)
 class Expiry:
-    """When a value ends: at a Unix time of the server, at a time of our monotonic clock, or never."""
+    """When a value ends: at a Unix time of the server, at a time of our monotonic clock, or never.
+    `is_left_to_server` says that it has no deadline now, and that the server can keep one that it gets."""
 
     unix_ms: int | None = None
     monotonic_s: float | None = None
+    is_left_to_server: bool = False
 
     def options(self) -> dict[str, int | None]:
         """Return the options for a put that is sent now."""
+        if self.is_left_to_server:
+            return {"keepttl": True}
         if self.monotonic_s is None:
             return {"pxat": self.unix_ms}
         return {"px": max(1, int((self.monotonic_s - time.monotonic()) * 1000))}
@@ -140,12 +147,16 @@ def update(habits, key, function, resolver=None, *, retries=None, idempotent=Fal
     retries = habits.retries if retries is None else retries
     for failures in range(1, retries + 2):
         versions = yield from get_versions(habits, key, read_level)
-        kept = Expiry()
+        earlier = None
         if keeps_expiry and any(value is not None for value in versions.values):
-            kept = yield from _stored_expiry(habits, key, read_level)
-        if kept is None:                   # the key has ended since it was read
-            versions, kept = Versions(versions.context, [None]), Expiry()
+            earlier = yield from _stored_expiry(habits, key, read_level)
+            if earlier is None:            # the key has ended since it was read
+                versions = Versions(versions.context, [None])
         value = yield Call(function, (yield from _resolved(habits, key, versions, resolver)))
+        # KEEPTTL needs the connection's read level, which may be above `read_level`.
+        kept = Expiry(is_left_to_server=keeps_expiry and read_level is None)
+        if earlier is not None and value is not None:
+            kept = (yield from _stored_expiry(habits, key, read_level)) or earlier
         try:
             if value is not None:
                 options = expiry if is_given else kept.options()
@@ -174,7 +185,7 @@ def _stored_expiry(habits, key, level):
             raise
         unix_ms = NO_KEY
     if unix_ms != NO_KEY:
-        return Expiry(None if unix_ms == NO_TTL else unix_ms)
+        return Expiry(is_left_to_server=True) if unix_ms == NO_TTL else Expiry(unix_ms)
     for sibling in (yield from _repeated(("KV.VERSIONS", key), habits.retries, writing=False)):
         ttl_ms = (sibling if isinstance(sibling, dict) else dict(zip(sibling[::2], sibling[1::2])))[b"ttl"]
         if ttl_ms != NO_KEY:

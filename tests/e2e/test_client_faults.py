@@ -139,15 +139,15 @@ def test_an_idempotent_update_reads_its_own_first_try(carts, proxy, node):
     proxy.faults += [None, After(TIMEOUT)]
     assert carts.update("cart", adding("milk"), idempotent=True) == {"milk"}
     assert stored(node, "cart") == [b'["milk"]']
-    assert proxy.commands == ["KV.GET", "KV.SET", "KV.GET", "PEXPIRETIME", "KV.SET"]
+    assert proxy.commands == ["KV.GET", "KV.SET", "KV.GET", "PEXPIRETIME", "PEXPIRETIME", "KV.SET"]
 
 
 def test_an_update_at_a_low_level_keeps_the_expiry_without_a_quorum(client, proxy, node):
     client.put("k", "v", ex=3600)
-    proxy.faults += [None, NO_QUORUM]
+    proxy.faults += [None, NO_QUORUM] * 2
     assert client.update("k", str.upper, read_level="ONE", write_level="ONE") == "V"
     assert node.client().ttl("k") == pytest.approx(3600, abs=300)
-    assert proxy.commands[1:] == ["KV.GET", "PEXPIRETIME", "KV.VERSIONS", "KV.SET"]
+    assert proxy.commands[1:] == ["KV.GET", *["PEXPIRETIME", "KV.VERSIONS"] * 2, "KV.SET"]
 
 
 def test_put_is_not_repeated_after_too_many_siblings(client, proxy):

@@ -29,6 +29,7 @@ from resp_kv.client import (
     UnknownOutcome,
     Versions,
     last_write,
+    requests,
     union,
 )
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
@@ -332,6 +333,26 @@ def test_update_keeps_the_expiry_and_put_removes_it(client, plain, key):
     assert client.update(key, str.upper) == "V" and plain.pexpiretime(key) == deadline_ms
     client.put(key, "v")
     assert client.update(key, str.upper) == "V" and plain.ttl(key) == -1
+
+
+@pytest.mark.parametrize("keepttl", [None, True])
+def test_update_keeps_an_expiry_that_is_changed_while_its_function_runs(client, plain, key, keepttl):
+    far_ms = 9_000_000_000_000
+    client.put(key, "v")
+    for change, deadline_ms in [(("PEXPIREAT", key, far_ms), far_ms),
+                                (("PEXPIREAT", key, far_ms - 1), far_ms - 1), (("PERSIST", key), -1)]:
+        client.update(key, lambda _, change=change: str(plain.execute_command(*change)), max, keepttl=keepttl)
+        assert plain.pexpiretime(key) == deadline_ms
+
+
+def test_update_keeps_a_first_expiry_that_arrives_just_before_its_write(client, plain, key, monkeypatch):
+    def expire_and_put(*args, put=requests.put, **options):
+        plain.pexpireat(key, 9_000_000_000_000)
+        return put(*args, **options)
+
+    client.put(key, "v")
+    monkeypatch.setattr(requests, "put", expire_and_put)
+    assert client.update(key, str.upper) == "V" and plain.pexpiretime(key) == 9_000_000_000_000
 
 
 def test_a_key_that_expires_during_an_update_stays_expired(client, plain, key):

@@ -287,9 +287,11 @@ def import_(
     delete: Annotated[bool, typer.Option(
         "--delete", help="Also delete from the target what the source does not have.")] = False,
     all_databases: Annotated[bool, typer.Option(
-        "--all-databases", help="With --delete: in every database of the target.")] = False,
+        "--all-databases", help="With --delete or --start-over: in every database.")] = False,
     merge: Annotated[bool, typer.Option(
         "--merge", help="Overwrite the target's keys of the same name, and keep its others.")] = False,
+    resume: Annotated[bool, typer.Option(
+        "--resume", help="Finish an import into a target that no application has used since.")] = False,
     follow: Annotated[bool, typer.Option(
         "--follow", help="Attach as a replica, and apply all writes until the switch.")] = False,
     switch: Annotated[bool, typer.Option(
@@ -301,8 +303,8 @@ def import_(
 ) -> None:
     """Copy a running Redis or Valkey, or what is in a dump.rdb: all types, expiry times, databases.
 
-    The source keeps running and is only read. A target with other keys needs --delete
-    or --merge. With --follow, applications pause only for the switch.
+    The source keeps running and is only read. A target with keys needs --delete,
+    --merge or --resume. With --follow, applications pause only for the switch.
     """
     from resp_kv.cli.transfer import (  # redis-py takes long to load, no server needs it
         importing,
@@ -316,8 +318,10 @@ def import_(
         raise UsageFailure("--start-over needs --follow, and does not go with --detach")
     if merge and (delete or follow):
         raise UsageFailure("--merge goes with neither --delete nor --follow")
-    if all_databases and not delete:
-        raise UsageFailure("--all-databases needs --delete")
+    if resume and (delete or merge or follow):
+        raise UsageFailure("--delete, --merge and --follow resume by themselves: leave out --resume")
+    if all_databases and not (delete or start_over):
+        raise UsageFailure("--all-databases needs --delete or --start-over")
     if follow and "://" not in source:
         raise UsageFailure("--follow needs a running server: write redis://HOST:PORT")
     if follow:
@@ -327,10 +331,10 @@ def import_(
         command.follow(source, target, db, as_json, options, detach=detach)
     elif "://" in source:
         importing.import_from(source, target, db, as_json, delete=delete, merge=merge,
-                              all_databases=all_databases)
+                              all_databases=all_databases, resume=resume)
     elif source == "-" or Path(source).exists():
         loading.import_file(source, target, db, as_json, delete=delete, merge=merge,
-                            all_databases=all_databases)
+                            all_databases=all_databases, resume=resume)
     else:
         split_url(target)                  # a space may have made the end of its password the source
         raise Failure(f"there is no file {source}. To copy from a running server, write redis://HOST:PORT")

@@ -189,12 +189,14 @@ def test_migrate(guide, produce, make_node, tmp_path):
         guide.start("--follow", "safe to switch")
         assert "switched" in guide.run("--switch") and 0 < new.ttl("followed") <= 3600
         guide.started[-1].wait(END_S)
+        new.flushall()
         import_twice(guide, old, new)
         new.flushall()
         os.environ["TARGET"] += "/1"
         guide.run("dump.rdb")
         old.move("late", 1)
-        guide.run("--to $SOURCE")
+        os.environ["SOURCE"] += "/0?socket_timeout=60"
+        guide.run("import $TARGET")
         assert old.keys() == [b"followed"] and old.info("keyspace")["db1"]["keys"] == 1
 
     spread = make_node("--cluster-enabled", "yes", *FEW_PARTITIONS, "--user", "mover on >word ~* &* +@all")
@@ -207,12 +209,15 @@ def test_migrate(guide, produce, make_node, tmp_path):
 
 def import_twice(guide, old, new):
     old.rpush("jobs", "one")
+    old.copy("jobs", "jobs", destination_db=2)
     guide.run("import")
     assert new.llen("jobs") == 1
     old.lpop("jobs")
     old.set("late", "1")
+    old.pipeline(transaction=False).select(2).lpop("jobs").select(0).execute()
     guide.run("--delete")
     assert (new.exists("jobs"), new.exists("late")) == (0, 1)
+    assert new.pipeline(transaction=False).select(2).exists("jobs").select(0).execute()[1] == 0
 
 
 def test_monitor(guide, three):

@@ -20,8 +20,8 @@ def servers(tmp_path, node):
         yield source, node.port
 
 
-def run_import(source, target):
-    return run("import", f"redis://127.0.0.1:{source}", "--to", f"redis://127.0.0.1:{target}")
+def run_import(source, target, *flags):
+    return run("import", f"redis://127.0.0.1:{source}", "--to", f"redis://127.0.0.1:{target}", *flags)
 
 
 def fill(client):
@@ -141,5 +141,5 @@ def test_function_libraries_arrive(servers):
     for answer in (1, 2):
         source.function_load(
             f"#!lua name=shop\nredis.register_function('price', function() return {answer} end)", True)
-        assert run_import(*servers).returncode == 0
+        assert run_import(*servers, *["--merge"] * (answer == 2)).returncode == 0
         assert target.fcall("price", 0) == answer

@@ -30,6 +30,7 @@ def old(shared_redis):
     port, path = shared_redis
     with redis.Redis(port=port) as client:
         client.flushall()
+        client.function_flush()
         client.url, client.saved = f"redis://127.0.0.1:{port}", lambda: client.save() and path
         yield client
 
@@ -134,14 +135,46 @@ def test_a_cluster_that_redirects(old, cluster, node, run):
 def test_a_second_import_needs_a_flag_once_a_key_differs(old, source, node, run, change):
     old.set("login", "ann")
     old.rpush("jobs", "one", "two")
-    for _ in range(2):
-        run("import", source(), "--to", url(node))
+    run("import", source(), "--to", url(node))
     old.execute_command(*change.split())
     old.set("late", "1")
-    error = run("import", source(), "--to", url(node), code=1)[1]
-    assert "--delete" in error and "--merge" in error and not node.client().exists("late")
+    for flags in [], ["--resume"]:
+        error = run("import", source(), "--to", url(node), *flags, code=1)[1]
+        assert "--delete" in error and "--merge" in error and not node.client().exists("late")
     run("import", source(), "--to", url(node), "--delete")
     assert sorted(node.client().keys()) == sorted(old.keys())
+
+
+def test_a_second_import_revives_nothing_that_the_target_has_deleted(old, source, node, run):
+    old.mset({"login": "ann", "kept": "1"})
+    old.rpush("jobs", "last")
+    run("import", source(), "--to", url(node))
+    node.client().delete("login")
+    node.client().lpop("jobs")
+    error = run("import", source(), "--to", url(node), code=1)[1]
+    assert all(flag in error for flag in ("--delete", "--merge", "--resume"))
+    assert node.client().keys() == [b"kept"]
+
+
+def test_a_second_import_changes_no_library(old, source, node, run):
+    def library(name, result):
+        return f"#!lua name={name}\nredis.register_function('{name}', function() return {result} end)"
+
+    client = node.client()
+    client.function_flush()
+    for name in "first", "second":
+        old.function_load(library(name, 1))
+    run("import", source(), "--to", url(node))
+    client.function_delete("second")
+    assert "function libraries" in run("import", source(), "--to", url(node), code=1)[1]
+    run("import", source(), "--to", url(node), "--resume")
+    client.function_load(library("second", 2), replace=True)
+    for flags in [], ["--resume"]:
+        assert "function libraries" in run("import", source(), "--to", url(node), *flags, code=1)[1]
+    assert client.fcall("second", 0) == 2
+    run("import", source(), "--to", url(node), "--merge")
+    assert client.fcall("second", 0) == 1
+    client.function_flush()
 
 
 def test_every_type_and_the_staging_key_of_a_killed_import_let_it_resume(old, source, node, run):
@@ -149,7 +182,7 @@ def test_every_type_and_the_staging_key_of_a_killed_import_let_it_resume(old, so
     run("import", source(), "--to", url(node))
     node.client().delete("hash")
     node.client().set(staging_key.PREFIX + b"hash", "half", ex=300)
-    run("import", source(), "--to", url(node))
+    run("import", source(), "--to", url(node), "--resume")
     assert node.client().hgetall("hash") == old.hgetall("hash")
 
 
@@ -243,7 +276,7 @@ def test_all_refused_keys_are_counted(old, source, node, configure, run):
     old.mset({"small": "1"} | {f"\x1b[2J\n{number}": "x" * 200 for number in range(25)})
     facts, _ = run("import", source(), "--to", url(node), "--json", code=1)
     assert (facts["copied"], facts["refused"], facts["complete"]) == (1, 25, True)
-    said, error = run("import", source(), "--to", url(node), code=1)
+    said, error = run("import", source(), "--to", url(node), "--resume", code=1)
     assert "25 refused" in said and "25 keys were not copied" in error and r"\x1b[2J\n" in error
 
 
@@ -277,8 +310,8 @@ def test_an_aborted_import_says_what_it_has_written(old, source, node, run, monk
     expected = (400, 0) if fault == "signal" else (200, 200)
     assert (facts["copied"], facts["unconfirmed"], facts["complete"]) == (*expected, False)
     assert node.client().dbsize() == facts["copied"]
-    assert f"after writing {facts['copied']} keys" in json.loads(error)["error"]
-    run("import", source(), "--to", url(node))
+    assert f"after writing {facts['copied']} keys" in json.loads(error)["error"] and "--resume" in error
+    run("import", source(), "--to", url(node), "--resume")
     assert node.client().dbsize() == 1000
 
 

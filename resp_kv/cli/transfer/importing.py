@@ -3,7 +3,7 @@
     a pass    SCAN the source; read each key on both sides with plain commands; write those that differ
     the end   a pass that found nothing to copy, or PASSES_MAX of them while clients go on writing
 
-So the last pass verifies the earlier ones, and the same command resumes an aborted import: what has arrived
+So the last pass verifies the earlier ones, and --resume goes on with an aborted import: what has arrived
 is compared and not copied. Nothing is ever written to the source, and target_keys.py says what may happen to
 the keys that the target has.
 
@@ -45,18 +45,22 @@ PASSES_MAX = 5
 
 
 def import_from(url: str, target_url: str, database: int | None = None, as_json: bool = False, *,
-                delete: bool = False, merge: bool = False, all_databases: bool = False) -> None:
+                delete: bool = False, merge: bool = False, all_databases: bool = False,
+                resume: bool = False) -> None:
     """The command. Raises Failure unless every key of the source is the same in the target afterwards."""
-    job = Import(source_server(url, database), Server(target_url), Flags(delete, merge, all_databases))
+    flags = Flags(delete, merge, all_databases, resume)
+    job = Import(source_server(url, database), Server(target_url), flags)
     if delete and database is None:
         check_destination(database_in(url), job.target)
-    with reporting_aborts(job.totals, lambda: job.report(as_json, complete=False), as_json):
+    with reporting_aborts(job.totals, lambda: job.report(as_json, complete=False), as_json,
+                          flags.how_to_go_on):
         job.run()
     job.report(as_json, complete=True)
     job.totals.check("copied")
     if job.written:
         raise Failure(f"{job.written} keys still changed during the last comparison: stop the applications "
-                      "that write there, and run this once more")
+                      "that write there, and run this once more"
+                      + " with --delete" * (not delete and not merge))
     if job.rounded:
         raise Failure(job.rounding_complaint())
     if not as_json:
@@ -79,19 +83,23 @@ class Import:
         check_distinct(self.source, self.target)
         self.source.check_databases(self.source.databases())
         self.update_plan()
-        self.target_keys.check(self.plan.values(), self.differing)
+        self.target_keys.check(self.plan.values(), self.differing, self.source_libraries() or [])
         for number in range(1, PASSES_MAX + 1):
             self.copy_pass("copying" if number == 1 else f"comparing, pass {number}")
             if not self.written:
                 break
-        codes = None
-        with suppress(ResponseError):
-            codes = read_libraries(self.source)
+        codes = self.source_libraries()
         load_libraries(self.target, codes or [], self.totals)
         if self.deletes:
             self.delete_others(codes)
         with suppress(ResponseError):      # the target's user may lack the right to count
             self.only_in_target = self.count_only_in_target()
+
+    def source_libraries(self) -> list[bytes] | None:
+        """Return None if the user may not list them."""
+        with suppress(ResponseError):
+            return read_libraries(self.source)
+        return None
 
     def update_plan(self) -> int:
         """Add the databases that have got their first key, and return how many keys the source has."""

@@ -1,7 +1,7 @@
 """`resp-kv import FILE`: loads a dump.rdb that Redis, Valkey or `resp-kv export` has written.
 
 The file is read twice. The first reading verifies it and finds its databases, so that a damaged file or an
-ambiguous request is refused before the first write. If the target has keys that no flag gives up
+ambiguous request is refused before the first write. If the target has keys that must equal the file's
 (target_keys.py), a reading in between compares them.
 """
 
@@ -30,11 +30,13 @@ from resp_kv.rdb.content import batched
 
 
 def import_file(path: str, target_url: str, database: int | None = None, as_json: bool = False, *,
-                delete: bool = False, merge: bool = False, all_databases: bool = False) -> None:
+                delete: bool = False, merge: bool = False, all_databases: bool = False,
+                resume: bool = False) -> None:
     """The command; the path `-` is standard input, and `database` selects one of the file.
 
     Raises Failure unless every live key has arrived."""
     target, totals = Server(target_url), Totals()
+    flags = Flags(delete, merge, all_databases, resume)
     warnings: list[str] = []
 
     def report(complete: bool = False) -> None:
@@ -43,7 +45,7 @@ def import_file(path: str, target_url: str, database: int | None = None, as_json
         tell(as_json, facts | {"complete": complete, "warnings": warnings} | deleted,
              f"{facts['copied']} keys copied from {escape(path)} to {target.name}{totals.details()}")
 
-    with reporting_aborts(totals, report, as_json), rdb_file.opened(path) as file:
+    with reporting_aborts(totals, report, as_json, flags.how_to_go_on), rdb_file.opened(path) as file:
         now_ms = target.now_ms()
         with progress("checking", file.size) as advance:
             live, codes = file.survey(now_ms, advance)
@@ -54,8 +56,8 @@ def import_file(path: str, target_url: str, database: int | None = None, as_json
             raise Failure(f"{escape(path)} has no keys in database {database}")
         plan = destinations(live if database is None else [database], target.database)
         target.check_databases(plan.values())
-        target_keys = TargetKeys(target, database, Flags(delete, merge, all_databases))
-        target_keys.check(plan.values(), Comparison(file, target, plan).differing)
+        target_keys = TargetKeys(target, database, flags)
+        target_keys.check(plan.values(), Comparison(file, target, plan).differing, codes)
         load_libraries(target, codes, totals)
         with progress("copying", file.size) as advance:
             for number, entries in groupby(file.keys(advance), itemgetter(0)):

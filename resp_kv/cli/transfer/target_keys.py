@@ -1,12 +1,13 @@
 """What an import may do to the keys that its target has already. The check comes before the first write.
 
-    no flag      nothing: each of them must equal the source's, as after an import that was interrupted
+    no flag      there must be none. If the target has libraries, the import must not add or replace one
+    --resume     nothing: each key and library must equal the source's, as after an interruption
     --merge      overwrite those that the source has, and keep the others
     --delete     overwrite or delete them, in the databases that the command names. Without a number that is
                  database 0, unless the source uses only other ones
 
-The keys themselves show whether an import is being resumed. So the target needs no record of it, which could
-outlast the moment at which applications begin to write there.
+Only the user knows whether an import is being resumed. A target where applications have deleted keys looks
+the same, and a record in the target could outlast the moment at which they begin to write there.
 """
 
 from collections.abc import Callable, Collection, Iterable, Sequence
@@ -19,15 +20,19 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape, progress
 from resp_kv.cli.transfer.batches import BATCH_BYTES, BATCH_KEYS, scan
 from resp_kv.cli.transfer.large.staging_key import PREFIX as STAGING
+from resp_kv.cli.transfer.libraries import read_libraries
 from resp_kv.cli.transfer.lost_masters import await_masters
 from resp_kv.cli.transfer.servers import Server
-from resp_kv.cli.transfer.totals import NAME_BYTES_SHOWN
+from resp_kv.cli.transfer.totals import NAME_BYTES_SHOWN, RUN_AGAIN
 from resp_kv.rdb.content import batched
 
 # Those of some keys in a database of the target that the source lacks, or has with another value.
 Differing = Callable[[int, Sequence[bytes]], Iterable[bytes]]
 
 NAME_A_DATABASE = "Name one with --to URL/N, or add --all-databases to replace all"
+DELETE_OR_MERGE = ("Add --delete to make it a copy of the source, or --merge to overwrite what has the same "
+                   "name and keep the rest")
+OR_RESUME = "If an import into it has not finished, and no application has used it since, add --resume"
 
 
 @dataclass(frozen=True)
@@ -35,6 +40,16 @@ class Flags:
     delete: bool = False
     merge: bool = False
     all_databases: bool = False
+    resume: bool = False
+
+    @property
+    def needs_empty_target(self) -> bool:
+        return not (self.delete or self.merge or self.resume)
+
+    @property
+    def how_to_go_on(self) -> str:
+        """The advice for an import that has stopped halfway."""
+        return "To go on, run it again with --resume" if self.needs_empty_target else RUN_AGAIN
 
 
 class TargetKeys:
@@ -54,8 +69,13 @@ class TargetKeys:
             return self.databases()
         return sorted(destinations) or [0]
 
-    def check(self, destinations: Collection[int], differing: Differing) -> None:
-        """Raise Failure if the import would change or leave a key without the flag that allows it."""
+    def check(self, destinations: Collection[int], differing: Differing, codes: Collection[bytes]) -> None:
+        """Raise Failure if the import lacks the flag for what the target has. `codes` are its libraries."""
+        self.check_keys(destinations, every_key if self.flags.needs_empty_target else differing)
+        if codes and not (self.flags.merge or self.flags.delete):
+            self.check_libraries(set(codes))
+
+    def check_keys(self, destinations: Collection[int], differing: Differing) -> None:
         if self.flags.merge or (self.flags.delete and (self.named is not None or self.flags.all_databases)):
             return
         allowed = {0} & set(self.deletable(destinations)) if self.flags.delete else set()
@@ -65,17 +85,35 @@ class TargetKeys:
         try:
             found = self.first_differences(numbers - allowed, differing)
         except ResponseError as error:
-            raise Failure(f"cannot tell whether {self.target.name} has keys: {escape(error)}. Nothing was "
-                          "changed. To keep any that it has, add --merge") from None
+            raise self.cannot_tell("keys", error) from None
         if not found:
             return
         places = ", ".join([f"{escape(key[:NAME_BYTES_SHOWN])} in database {number}"
                             for number, key in found.items()])
-        way = (f"--delete changes only the databases that you name. {NAME_A_DATABASE}" if self.flags.delete
-               else "Add --delete to make it a copy of the source, which also resumes an import, or --merge "
-                    "to overwrite keys of the same name and keep the others")
-        raise Failure(f"{self.target.name} has keys that the source lacks or that differ there, such as "
-                      f"{places}. Nothing was changed. {way}")
+        which = "" if self.flags.needs_empty_target else " that the source lacks or that differ there"
+        raise self.refusal(f"keys{which}, such as {places}")
+
+    def check_libraries(self, codes: set[bytes]) -> None:
+        try:
+            present = set(read_libraries(self.target))
+        except ResponseError as error:
+            raise self.cannot_tell("function libraries", error) from None
+        is_untouched = present <= codes if self.flags.resume else not present
+        if not (is_untouched or codes <= present):
+            raise self.refusal("function libraries, and they differ from the source's")
+
+    def refusal(self, what: str) -> Failure:
+        if self.flags.delete:
+            way = f"--delete changes only the databases that you name. {NAME_A_DATABASE}"
+        elif self.flags.resume:
+            way = f"Leave out --resume. {DELETE_OR_MERGE}"
+        else:
+            way = f"{DELETE_OR_MERGE}. {OR_RESUME}"
+        return Failure(f"{self.target.name} has {what}. Nothing was changed. {way}")
+
+    def cannot_tell(self, what: str, error: ResponseError) -> Failure:
+        return Failure(f"cannot tell whether {self.target.name} has {what}: {escape(error)}. Nothing was "
+                       "changed. To keep any that it has, add --merge")
 
     def first_differences(self, numbers: Iterable[int], differing: Differing) -> dict[int, bytes]:
         if self.target.is_resp_kv:
@@ -89,6 +127,10 @@ class TargetKeys:
         keys = (key for _, client in self.target.shards(number) for key in scan(client) if STAGING not in key)
         batches = batched(keys, len, BATCH_KEYS, BATCH_BYTES)
         return next((key for batch in batches for key in differing(number, batch)), None)
+
+
+def every_key(_database: int, keys: Sequence[bytes]) -> Sequence[bytes]:
+    return keys
 
 
 def check_destination(source_url_database: int | None, target: Server) -> None:

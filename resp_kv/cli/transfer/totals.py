@@ -19,6 +19,7 @@ from resp_kv.cli.failure import Failure, complain
 from resp_kv.cli.output import escape
 from resp_kv.cli.transfer.interrupts import Interrupted, interruptible
 
+RUN_AGAIN = "It is safe to run the same command again"
 REASONS_SHOWN = 10
 KEYS_SHOWN = 100                 # of each type that resp-kv does not have
 NAME_BYTES_SHOWN = 200
@@ -126,7 +127,8 @@ def id_of(database: int, key: bytes) -> bytes:
 
 
 @contextlib.contextmanager
-def reporting_aborts(totals: Totals, report: Callable[[], None], as_json: bool) -> Iterator[None]:
+def reporting_aborts(totals: Totals, report: Callable[[], None], as_json: bool,
+                     how_to_go_on: str = RUN_AGAIN) -> Iterator[None]:
     """If the block is interrupted or fails, call `report` and then end the command.
 
     A Failure before the first write is a refusal of the request, which has no totals."""
@@ -139,7 +141,7 @@ def reporting_aborts(totals: Totals, report: Callable[[], None], as_json: bool) 
             raise
         report()
         text = (f"stopped after writing {counts[Outcome.COPIED]} keys: {str(error).rstrip('.')}. "
-                "It is safe to run the same command again")
+                f"{how_to_go_on}")
         if isinstance(error, Interrupted):
             complain(text, as_json)
             sys.exit(error.exit_code)

@@ -28,7 +28,7 @@ DESTRUCTIVE = {
     "import": Row(
         "keys and libraries of the same name; with --delete, all that the source lacks; --follow and its "
         "options are tried in tests/e2e/following",
-        "--to --db --delete --all-databases --merge --follow --switch --detach --start-over",
+        "--to --db --delete --all-databases --merge --resume --follow --switch --detach --start-over",
         (s.ImportServer, s.ImportFile),
         (m.import_into_itself, m.import_into_itself_by_another_name, m.import_a_foreign_file,
          m.import_half_a_file),

@@ -50,9 +50,9 @@ def test_a_file_with_every_encoding(node, tmp_path):
 def test_from_redis(source, node, tmp_path, way):
     source.save()
     source.execute_command("ACL", "SETUSER", "default", *["-json.get"] * (way == "dump"))
-    for _ in range(2):
+    for flags in [], ["--resume"]:
         facts = json.loads(run("import", tmp_path / "source" / "dump.rdb" if way == "file" else source.url,
-                               "--to", url(node), "--json"))
+                               "--to", url(node), "--json", *flags))
         assert_filled(node.client())
     assert facts["unchanged"] == (0 if way == "file" else len(DOCUMENTS))
 

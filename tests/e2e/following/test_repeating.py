@@ -72,6 +72,20 @@ def test_keys_that_no_known_import_has_written(source, node, follow):
     assert_same(source, node)
 
 
+@pytest.mark.parametrize("has_switched", [True, False], ids=["switched", "interrupted"])
+def test_starting_over_leaves_databases_that_are_not_named(source, node, follow, has_switched):
+    source.set("a", 1)
+    tool = follow(source.url, url(node)).wait_until_safe()
+    tool.switch() if has_switched else interrupt(tool)
+    for number in 5, 7:
+        node.client(db=number).set("foreign", 1)
+    message = follow(source.url, url(node), "--start-over", "--switch").failure()
+    assert "1 keys in database 5, 1 keys in database 7" in message and "--all-databases" in message
+    assert node.client(db=5).exists("foreign") and node.client().exists("a")
+    follow(source.url, url(node), "--start-over", "--switch", "--all-databases").succeeds()
+    assert_same(source, node)
+
+
 def test_keys_that_arrive_before_the_snapshot_are_kept(source, node, follow):
     source.config_set("repl-diskless-sync-delay", 3600)
     tool = follow(source.url, url(node))

@@ -62,7 +62,7 @@ def test_all_that_we_have_arrives_and_the_rest_is_named(source, node, capsys, ru
     refused = sum(map(len, missing.values()))
     assert (facts["copied"], facts["refused"], facts["keys"], facts["equal"]) == (
         len(expected), refused, len(expected) + refused, not missing)
-    again = imported(user_without(port), node, capsys)
+    again = imported(user_without(port), node, capsys, resume=True)
     assert (again["copied"], again["unchanged"]) == (0, len(expected))
 
 

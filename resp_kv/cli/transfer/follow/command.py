@@ -213,6 +213,8 @@ class Job:
                           "databases again, or end that one with --detach")
         if added := [pair[1] for pair in fresh.databases if pair not in state.databases]:
             replacement.check_first(added)
+        if options.start_over:
+            replacement.check_named(self.target.numbers, has_markers=not state.is_untouched)
         if options.delete:
             state.kept_libraries = []
         if options.start_over:

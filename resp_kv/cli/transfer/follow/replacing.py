@@ -1,11 +1,12 @@
-"""When an import may empty the target's databases. Everything that it refuses is allowed by --start-over.
+"""When an import may empty the target's databases.
 
     before the first snapshot    if they have keys, it needs --delete. That is not enough with --switch, or if
-                                 an import from this source has ended there: applications may use them now.
-                                 Any database but 0 must also be named
+                                 an import from this source has ended there: applications may use them now
     before a later one           it needs the same source or --delete. A source that has lost most of its keys
                                  together with its history, as in a restart, is not copied: the target may be
                                  all that is left
+
+--start-over allows all of that. With either flag, any database but 0 that has keys must also be named.
 """
 
 from collections.abc import Sequence
@@ -56,12 +57,16 @@ class Replacement:
             self.check_loss(state)
 
     def check_first(self, numbers: Sequence[int]) -> None:
+        if not self.options.start_over:
+            self.check_unused(numbers)
+        if self.options.delete:
+            self.check_named(numbers, has_markers=False)
+
+    def check_unused(self, numbers: Sequence[int]) -> None:
         options, name = self.options, self.target.nodes.server.name
-        if options.start_over:
-            return
         marked = marks.marked_databases(self.target.nodes, self.source.server.name, self.source.replids())
         for number in numbers:
-            if options.delete and not options.switch and number not in marked and self.is_named(number):
+            if options.delete and not options.switch and number not in marked:
                 continue
             if not (count := self.target.count_keys(number, has_markers=False)):
                 continue
@@ -72,11 +77,16 @@ class Replacement:
             if options.switch:
                 raise Failure(f"there is no import to switch, and {keys} that applications may use. Nothing "
                               f"was changed. {START_OVER}")
-            if options.delete:
-                raise Failure(f"{keys}, and --delete changes only the databases that you name. Nothing was "
-                              f"changed. {NAME_A_DATABASE}")
             raise Failure(f"{keys}, and --follow makes it a copy of the source's. Add --delete to replace "
                           "them, or follow only another database with --db")
+
+    def check_named(self, numbers: Sequence[int], *, has_markers: bool) -> None:
+        counts = {number: self.target.count_keys(number, has_markers=has_markers)
+                  for number in numbers if not self.is_named(number)}
+        if found := [f"{count} keys in database {number}" for number, count in counts.items() if count]:
+            flag = "--start-over" if self.options.start_over else "--delete"
+            raise Failure(f"{self.target.nodes.server.name} has {', '.join(found)}, and {flag} changes only "
+                          f"the databases that you name. Nothing was changed. {NAME_A_DATABASE}")
 
     def is_named(self, number: int) -> bool:
         if self.options.names_databases or self.target.nodes.server.database is not None:

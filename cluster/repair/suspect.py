@@ -25,6 +25,7 @@ class SuspectStart:
     def __init__(self, repairer: Any, logs: Any, is_suspect: bool) -> None:
         self.repairer, self.logs, self.roster = repairer, logs, repairer.coordinator.roster
         self.is_pending, self.is_stored = is_suspect, not is_suspect
+        self.was_suspect = is_suspect
 
     def begin(self) -> None:
         """Call it with the first plans, before anybody is answered. The state holds in memory even where the
@@ -46,6 +47,16 @@ class SuspectStart:
             self.is_stored = False
         self.repairer.lost(part)
         part.error = "this node may have lost its latest writes"
+
+    def may_have_forgotten(self) -> bool:
+        """Return whether this node may lack something that it has acknowledged, in or beside its partitions.
+
+        A partition that is on its way here is no sign of that. But after a loss, only one that is whole again
+        shows that the node has met the others."""
+        parts = self.repairer.parts.values()
+        if (self.was_suspect or self.repairer.marks.lost) and all(part.refilling for part in parts):
+            return True
+        return self.is_pending or any(part.refilling and not part.comes for part in parts)
 
     def accept_loss(self) -> int:
         """Stop waiting for the members that are down, until they are back. Return how many partitions they

@@ -4,6 +4,10 @@
               node has missed (scripts/shelf.py)
     after     a majority has the change, or its outcome is open; the other nodes get a short wait
 
+A member that is suspect or is refilled after a loss counts for neither: it may be the only one that two
+majorities share, and have forgotten the earlier change. If all members answer, none can hide a change, so
+that is enough in any state. A member that has just joined has forgotten nothing, and counts.
+
 Libraries are not in the commit log, so a transaction cannot change them atomically with its other writes.
 """
 
@@ -14,7 +18,8 @@ from cluster.quorum.failure import NOTHING_DONE
 from resp_kv.errors import CommandError
 
 CHANGING_FUNCTIONS = frozenset(("function|delete", "function|flush", "function|load", "function|restore"))
-NO_MAJORITY = f"NOQUORUM functions can be changed only while most nodes answer{NOTHING_DONE}"
+NO_MAJORITY = ("NOQUORUM functions can be changed only while most nodes answer and have caught up"
+               f"{NOTHING_DONE}")
 UNCONFIRMED = "NOQUORUM most nodes have not confirmed this change of functions; it may still take effect"
 BESIDE_WRITES = ("EXECABORT on a cluster a transaction cannot change functions together with other writes: "
                  f"send FUNCTION before or after it{NOTHING_DONE}")

@@ -5,23 +5,33 @@ from dataclasses import dataclass
 
 from cluster.placement.document import Document
 from resp_kv.commands.scripts.shelf import Shelf
-from resp_kv.member.protocol import FrameHandler, MessageHandler, PeerProtocol
+from resp_kv.member.peer_calls import ABSTAINS
+from resp_kv.member.protocol import CallHandler, FrameHandler, MessageHandler, PeerProtocol
 from resp_kv.member.relay import Relay
 from resp_kv.messages.channels import CLAIM_KIND, CODE_KIND, EVENTS_KIND
 from resp_kv.messages.observers import MONITORED, Observers
 from resp_kv.routing.blocking.waiters import BlockedClients
 from resp_kv.routing.masters import Masters
 
+LIBRARY_VOTE = b"LIBRARIES"
+
 
 @dataclass
 class SharedCode(PeerProtocol):
-    """The libraries and scripts that all nodes have."""
+    """The libraries and scripts that all nodes have.
+
+    The call LIBRARY_VOTE is a barrier whose answer says whether the callee counts for the majority of a
+    change (commands/library_quorum.py). Release 0.6.0 answers with an error, and so always counts."""
 
     relay: Relay
     shelf: Shelf
 
     def messages(self) -> Mapping[int, MessageHandler]:
         return {CODE_KIND: lambda _member, key, body: self.shelf.heard(key, body)}
+
+    def calls(self) -> Mapping[bytes, CallHandler]:
+        start = self.relay.local.cluster_node.suspect_start
+        return {LIBRARY_VOTE: lambda _member, _words: ABSTAINS if start.may_have_forgotten() else 1}
 
     def kinds_wanted(self) -> int:
         return CODE_KIND

@@ -4,7 +4,7 @@ A MIGRATE that finds its key gone deletes its copy at the target, since a client
 key. Had another node moved the key, that would delete the only copy. So a node first has the keys granted to
 it, and deletes at the target only while a majority still has that grant. Two majorities share a node, which
 grants a key to one member at a time: nobody else has had a turn meanwhile. That needs no clock, so a grant
-may be forgotten at any time.
+may be forgotten at any time, and a member that has lost data counts like any other.
 
     MIGRATING TAKE key ...     grant these to the caller: 1, or 0 if another member has one of them
     MIGRATING HAS key ...      1 if they are still granted to the caller

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from cluster.timing.timers import Timer
 from resp_kv.commands.other_nodes import propagate
 from resp_kv.commands.portions import UNTIL_WOKEN
+from resp_kv.member.adapters import LIBRARY_VOTE
 from resp_kv.member.peer_calls import Call
 from resp_kv.member.users.sharing import UserSharing
 from resp_kv.messages.arrivals import Frame
@@ -75,10 +76,12 @@ class OtherMembers(OtherNodes):
 
     def reaches_majority(self, client: Any) -> Generator[int, None, bool]:
         call = Call(partial(client.node.traffic.woken.append, client))
-        self.peer_calls.send_for_majority(call, [b"PING"], self.local_member.counted_others())
+        others = self.local_member.counted_others()
+        abstains = self.local_member.cluster_node.suspect_start.may_have_forgotten()
+        self.peer_calls.send_for_majority(call, [LIBRARY_VOTE], others, abstains=abstains)
         while call.awaited:
             yield UNTIL_WOKEN
-        return len(call.replies) == call.enough
+        return call.has_enough() or len(call.replies) == len(others)
 
     def confirm_when_propagated(self, client: Any) -> None:
         self.peer_calls.hold_replies(client)

@@ -31,6 +31,8 @@ from resp_kv.resp.encoding import decoded_commands, encoded_commands, encoded_re
 CLIENT_COMMANDS = frozenset(f"client|{name}" for name in ("list", "kill", "pause", "unpause", "unblock"))
 CLIENT_IDS_A_MEMBER = 10**12
 PING, PING_REPLY = encoded_commands([[b"PING"]]), b":1\r\n"
+ABSTAINS = -1                        # the answer of a member that must not count for a majority
+ABSTAINS_REPLY = b":%d\r\n" % ABSTAINS
 
 Replies = dict[int, bytes]           # member -> encoded reply
 
@@ -41,9 +43,13 @@ class Call:
     awaited: set[int] = field(default_factory=set)
     replies: Replies = field(default_factory=dict)
     timer: Any = None
-    enough: int | None = None        # so many replies end it, without waiting for the others
+    enough: int | None = None        # so many votes end it, without waiting for the others
     end_ms: int = 0                  # of its time-out
     is_barrier: bool = False         # it holds back the confirmations of subscriptions
+
+    def has_enough(self) -> bool:
+        return self.enough is not None and self.enough <= sum(
+            [reply != ABSTAINS_REPLY for reply in self.replies.values()])
 
 
 @dataclass(slots=True)
@@ -101,10 +107,11 @@ class PeerCalls(PeerProtocol):
             call.end_ms = self.node.monotonic_ms + timeout_ms
             call.timer = self.node.host.call_later(timeout_ms, partial(self.time_out, self.number))
 
-    def send_for_majority(self, call: Call, args: list[bytes], members: Iterable[int]) -> None:
-        """`send` a call that ends once those who have answered are a majority with this node. It waits as
-        long as a write does."""
-        call.enough = (len(self.relay.local.counted_others()) + 1) // 2
+    def send_for_majority(self, call: Call, args: list[bytes], members: Iterable[int], *,
+                          abstains: bool = False) -> None:
+        """`send` a call that ends once those who have voted are a majority, with this node unless it
+        `abstains`. Any answer but ABSTAINS is a vote. It waits as long as a write does."""
+        call.enough = (len(self.relay.local.counted_others()) + 1) // 2 + abstains
         self.send(call, args, members, max(self.node.config.get("write-request-timeout"), self.timeout_ms))
 
     def notify(self, member: int, args: list[bytes]) -> bool:
@@ -157,7 +164,7 @@ class PeerCalls(PeerProtocol):
             call.awaited.remove(member)
             if reply is not None:
                 call.replies[member] = reply
-            if not call.awaited or len(call.replies) == call.enough:
+            if not call.awaited or call.has_enough():
                 self.end(number)
 
     def on_connected(self, member: int) -> None:

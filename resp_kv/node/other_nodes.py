@@ -79,7 +79,8 @@ class OtherNodes:
         yield from ()
 
     def reaches_majority(self, client: Any) -> Generator[int, None, bool]:
-        """Return whether a majority of the nodes, with this one, has handled the code that was sent to it."""
+        """Return whether a majority of the nodes has handled the code that was sent to it. A node that may
+        have lost data, even this one, counts only if all have answered."""
         yield from ()
         return True
 

@@ -191,6 +191,9 @@ def test_a_restored_folder_waits_although_no_witness_is_reachable(cluster, tmp_p
     eventually(lambda: node.client().info("cluster").get("repair_partitions_held_up") == 32)
     with pytest.raises(redis.ResponseError):
         cluster[STALE].client().set(KEYS[0], "mine", nx=True)
+    for number in RESTORED, STALE:
+        with pytest.raises(redis.ResponseError, match="NOQUORUM"):
+            cluster[number].client().function_flush()
     cluster[WITNESS].start()
     await_suspect_start(node)
     cluster.mend()

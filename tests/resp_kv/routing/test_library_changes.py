@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.repair.part import Part
 from resp_kv.commands.library_quorum import BESIDE_WRITES, NO_MAJORITY, UNCONFIRMED
 from resp_kv.commands.scripts.shelf import Shelf
 from tests.resp_kv.replicated import parsed
@@ -38,6 +39,36 @@ def test_a_majority_is_enough(nodes):
     assert nodes.clients[0].run("FUNCTION", "LOAD", OLD) == b"lib" and codes(nodes)[:2] == [[OLD]] * 2
     assert executed(nodes.clients[0], "FUNCTION FLUSH", ["FUNCTION", "LOAD", NEW]) == [b"OK", b"lib"]
     assert codes(nodes)[:2] == [[NEW]] * 2
+
+
+def make_suspect(node):
+    node.whole.suspect_start.is_pending = True
+    node.whole.suspect_start.begin()
+
+
+@pytest.mark.parametrize("suspect", [0, 1], ids=["this node", "the other"])
+def test_a_suspect_member_is_no_part_of_the_majority(nodes, suspect):
+    client = nodes.clients[0]
+    client.run("FUNCTION", "LOAD", OLD)
+    nodes.lose(2)
+    make_suspect(nodes.nodes[suspect])
+    assert str(client.run("FUNCTION", "FLUSH")) == NO_MAJORITY and codes(nodes)[:2] == [[OLD]] * 2
+
+
+@pytest.mark.parametrize("suspects", [[0], [1], [0, 1, 2]])
+def test_all_members_are_enough_in_any_state(nodes, suspects):
+    for number in suspects:
+        make_suspect(nodes.nodes[number])
+    assert nodes.clients[0].run("FUNCTION", "LOAD", OLD) == b"lib"
+
+
+def test_a_member_that_is_receiving_its_first_partitions_counts(nodes, monkeypatch):
+    nodes.lose(2)
+    repairer = nodes.nodes[1].whole.repairer
+    monkeypatch.setattr(Part, "comes", property(lambda part: part in repairer.parts.values()))
+    for partition in repairer.parts:
+        repairer.marks.lose(partition)
+    assert [nodes.clients[number].run("FUNCTION", "FLUSH") for number in (0, 1)] == [b"OK"] * 2
 
 
 @pytest.mark.parametrize("in_transaction", [False, True])

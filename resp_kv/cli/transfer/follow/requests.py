@@ -24,7 +24,7 @@ class Requests:
     def listening(self) -> Iterator[None]:
         with ExitStack() as afterwards:
             for number in (*SIGNALS, signal.SIGUSR1):
-                if signal.getsignal(number) is not signal.SIG_IGN:
+                if number == signal.SIGUSR1 or signal.getsignal(number) is not signal.SIG_IGN:
                     afterwards.callback(signal.signal, number, signal.signal(number, self.note))
             yield
 

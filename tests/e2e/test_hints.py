@@ -38,6 +38,7 @@ def test_what_a_dead_node_missed_is_handed_over(cluster):
     assert eventually(lambda: kept(cluster, (0, 1, 2)) == 0)
     alone = cluster[2].client()
     alone.execute_command("KV.CONSISTENCY", "READ", "ONE")
+    eventually(lambda: alone.get("key:7") is None)      # the next leader may have to finish that entry
     values = [alone.get(f"key:{number}") for number in range(200)]
     assert [value for value in values if value is None] == [None]
 

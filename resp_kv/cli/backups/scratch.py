@@ -53,7 +53,10 @@ def running(target, point, folder, port, check=lambda folder: None):
         layout = fetch_cluster(target, point, home, port)
         password = secrets.token_hex(16)
         budgets = () if SystemLimits().read().source else SMALL_BUDGETS
-        layout = replace(layout, settings=(*layout.settings, *SETTINGS, *budgets, f"requirepass {password}"),
+        own = [f"requirepass {password}"]
+        if point.tables["cluster"]:        # `resp-kv local` would take ports that were not looked at
+            own.append(f"cluster-client-port {port + CLUSTER_CLIENT_OFFSET}")
+        layout = replace(layout, settings=(*layout.settings, *SETTINGS, *budgets, *own),
                          standalone=False)         # its keys are read as those of any cluster
         kind = NodeProcess if point.tables["cluster"] else LoneNode
         nodes = [kind(number, layout, home / f"node-{number}") for number in range(1, len(layout.places) + 1)]

@@ -235,7 +235,8 @@ def test_a_write_in_flight_does_not_succeed_after_the_halt(nodes, broken_invaria
         nodes[0].halt("a test says so")
     broken_invariants.clear()
     nodes.run()
-    assert asked.text.startswith(HALTED) and asked.text.endswith("the write may still take effect")
+    assert asked.text.startswith("TIMEOUT this node has halted")
+    assert asked.text.endswith("the write may still take effect")
 
 
 def test_a_follower_that_claims_a_majority_sends_a_bad_frame(tmp_path):

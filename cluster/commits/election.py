@@ -80,7 +80,6 @@ class Election:
         self.unable: dict[int, str] = {}
         self.rivals: dict[int, int] = {}                       # member -> the term that it has asked for last
         self.yielding: set[int] = set()                        # see `note_claim`
-        self.has_new_pop = False                               # the next entry serves a blocked client
         self.rival_ms = 0                                      # when any of them has asked last
         self.target, self.target_until_ms = -1, 0
         self.hidden_until_ms = 0                               # only other replicas reach the leader

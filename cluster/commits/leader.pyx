@@ -785,7 +785,7 @@ cdef int propose(list entries, int level, uint32_t timeout_ms, Proposer proposer
         entry.leader.stage(entry)
     if not leader.roster.defaults.wait_for_sync:
         return send(entries, body)
-    if overlaps_syncs(leader) and not needs_own_sync_first(entries):
+    if overlaps_syncs(leader):
         return send_while_syncing(entries, body)
     for entry in entries:
         entry.request.tally.ask(1 << entry.plan.mine)
@@ -808,18 +808,6 @@ cdef inline bint overlaps_syncs(Leader leader) noexcept:
     """Return whether entries leave before the leader's copy is synced."""
     return leader.roster.defaults.wait_for_sync and leader.roster.defaults.overlaps_syncs and (
         not leader.awaits_promise)
-
-
-cdef bint needs_own_sync_first(list entries) except -1:
-    """Only the leader stores at once whom a blocking pop is for, so no other disk may get the pop before.
-    Later entries must not pass it."""
-    cdef Entry entry
-    cdef bint needs_it = False
-    for entry in entries:
-        if entry.is_pop or entry.leader.election.has_new_pop or (
-                len(entry.leader.queue) > 1 and (<Entry>entry.leader.queue[-2]).is_unsent()):
-            needs_it, entry.leader.election.has_new_pop = True, False
-    return needs_it
 
 
 def send_synced(list entries, failure):

@@ -113,12 +113,6 @@ cdef class CommitLogs(FrameHandler):
             return None
         return self.leader_of(group_of(plan.partition, has_local_log(plan, level)))
 
-    def note_pop(self, int partition):
-        """Let the next entry of a partition leave only when the notice of its pop is synced here."""
-        for is_local in (False, True):
-            if (leader := self.leaders.get(group_of(partition, is_local))) is not None:
-                leader.election.has_new_pop = True
-
     cpdef bint has_majority(self, Plan plan, int level) except -1:
         """Return whether enough replicas are alive for a Leader's level, or merely have not been met yet."""
         return is_possible(plan, level, self.roster.expected(plan))

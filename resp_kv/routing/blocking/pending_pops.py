@@ -188,7 +188,6 @@ class PendingPops:
         StoreError if that is refused, and holds the pop all the same."""
         frame = frame_for(Message.HELD, ticket, key, self.announcer.take_along(ticket, key))
         self.announcer.send_held(ticket, key, frame)
-        self.router.coordinator.logs.note_pop(self.roster.plan_for(key).partition)
         self.hold(PendingPop(ticket, key))
         pop = self.pops.get(ticket)
         if pop is not None and pop.stored is None:

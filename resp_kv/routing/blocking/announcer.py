@@ -40,8 +40,8 @@ class Announcer:
 
     def send_held(self, ticket: Ticket, key: bytes, frame: bytes) -> None:
         """The frame leaves with the writes of the pop. The origin can go by the receipt, if there is one,
-        and needs the frame only at a distance, to store it."""
-        skips_origin = ticket.has_receipt and not self.roster.farthest_ms
+        and needs the frame only to store it."""
+        skips_origin = ticket.has_receipt and not stores_at_once(self.roster)
         for member in self.roster.plan_for(key).replicas:
             if member != self.roster.me and not (member == ticket.origin and skips_origin):
                 send_soon(self.env, member, frame)
@@ -86,3 +86,8 @@ class Announcer:
             for member in self.holders_of(key):
                 if member != me:
                     self.env.send_to(member, frame)
+
+
+def stores_at_once(roster: Any) -> bool:
+    """Return whether replicas store HELD as it comes (pending_pops.py)."""
+    return bool(roster.farthest_ms or roster.defaults.wait_for_sync)

@@ -29,6 +29,7 @@ Near replicas store a pop with a receipt only when they have held it for POP_STO
 would cost every wake-up two writes on each replica. It would also let any replica that dies under load bring
 back delivered pops, which are delivered again if their origin has restarted meanwhile. At a distance each
 pop is undelivered for round trips, so the replicas store HELD as it comes, ahead of the pop in the same log.
+They also do with `appendfsync always`, where they may sync the pop before its leader has synced HELD.
 
 An element is lost only if the disk of the node that popped it forgets HELD while another disk keeps the pop,
 and the other nodes that know of the pop die before they have stored it.
@@ -46,7 +47,7 @@ from cluster.errors import StoreError
 from cluster.quorum.levels import QUORUM
 from cluster.timing import timers
 from resp_kv.resp.encoding import encoded_reply
-from resp_kv.routing.blocking.announcer import Announcer
+from resp_kv.routing.blocking.announcer import Announcer, stores_at_once
 from resp_kv.routing.blocking.at_leader.jobs import Operation, WaitJob, outcome_in
 from resp_kv.routing.blocking.inquiry import Reach, Witness, whom_to_ask
 from resp_kv.routing.blocking.messages import (
@@ -223,7 +224,7 @@ class PendingPops:
         if body and ticket.has_receipt:
             self.receive_delivered(member, ticket, key, body, fields)
         self.hold(self.pop_in(ticket, key, body, fields))
-        if self.roster.farthest_ms and ticket.has_receipt:
+        if stores_at_once(self.roster) and ticket.has_receipt:
             pop = self.pops.get(ticket)
             if pop is not None and pop.stored is None:
                 self.store(pop)

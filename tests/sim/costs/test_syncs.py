@@ -114,7 +114,7 @@ def test_a_vote_that_leaves_before_its_sync_is_caught():
 
 @pytest.mark.parametrize("database", [0, 1])
 def test_a_power_cut_of_all_nodes_loses_no_element_that_a_blocked_client_has_not_got(database):
-    """Only the leader stores at once whom a pop was for, and its disk is the last to sync."""
+    """The leader's disk is the last to sync, so only the followers can know whom the pop was for."""
     with simulated("aaa", always=True) as cluster:
         slow_down(cluster.machines, 1)
         cluster.connect(0, database).call("RPUSH", "queue", "job")

@@ -1,5 +1,5 @@
 from cluster.collections.collection cimport Collection
-from cluster.storage.shared cimport Shared
+from cluster.storage.shared cimport Shared, add_lookups
 from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Unwrapped
 from libc.stdint cimport uint8_t, uint64_t
@@ -33,3 +33,10 @@ cdef class Database:
     cdef bint keep_packed(self, bytes key, uint8_t tag, const Row* before, dict changes, added=*) except -1
     cdef bytes new_position(self, bint left)
     cpdef object rank(self, bytes key)
+
+
+cdef inline void count_found(Database keyspace, Py_ssize_t found, Py_ssize_t count) noexcept:
+    """Count the hits and misses among `count` keys that a command has read."""
+    add_lookups(&keyspace.shared.lookups, found, count)
+    if keyspace.shared.is_cache[<uint8_t>keyspace.database]:
+        add_lookups(&keyspace.shared.cache_lookups, found, count)

@@ -11,6 +11,7 @@ from cluster.collections.fields cimport NAMES, VALUES
 from cluster.collections.hash cimport Hash
 from cluster.collections.named cimport Named
 from cluster.collections.set cimport Set, is_number
+from cluster.storage.database cimport count_found
 from cluster.storage.store cimport ABSENT, PENDING
 from cluster.versions.head cimport is_head
 from cluster.versions.packed cimport Packed, count_items, find_item, next_item, open_packed, rewind, text_of
@@ -33,7 +34,7 @@ cdef NamedHandle read_named(Database database, const char* key, Py_ssize_t key_b
     try:
         return open_named(database, key, key_bytes, tag)
     except WrongType:
-        database.shared.hits += 1
+        count_found(database, 1, 1)
         raise
 
 
@@ -49,22 +50,22 @@ cdef object read_item(Database database, const char* key, Py_ssize_t key_bytes, 
     if whole is None:
         answer = database.find_of_any_type(key, key_bytes, &head)
         if answer == ABSENT:
-            database.shared.misses += 1
+            count_found(database, 0, 1)
             return None
         if answer == PENDING:              # also where a Database has just learned that the key is large
             whole = database.recent_large(key, key_bytes, tag)
             if whole is None:
                 raise NeedsDisk
         elif not is_head(&head) or head.value[2] != tag:
-            database.shared.hits += 1
+            count_found(database, 1, 1)
             raise WrongType
         elif open_packed(&head, database.shared.clock.now_ms, &packed):
-            database.shared.hits += 1
+            count_found(database, 1, 1)
             return database if find_item(&packed, name, name_bytes, value) else None
         else:
             whole = database.collection(key[:key_bytes], Hash if tag == c"h" else Set)
     cdef bytes found = value_in(whole, tag, name[:name_bytes])
-    database.shared.hits += 1
+    count_found(database, 1, 1)
     if found is not None:
         value[0] = input_of(found)
     return found

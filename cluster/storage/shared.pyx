@@ -29,6 +29,27 @@ cdef class Shared:
         self.packed_items_max, self.packed_bytes_max = 64, 1024
         self.field_schedule = FieldSchedule()
 
+    @property
+    def hits(self):
+        return self.lookups.hits
+
+    @property
+    def misses(self):
+        return self.lookups.misses
+
+    @property
+    def cache_hits(self):
+        return self.cache_lookups.hits
+
+    @property
+    def cache_misses(self):
+        return self.cache_lookups.misses
+
+    def use_caches(self, bytes modes):
+        """Count the lookups of those physical databases apart whose byte is not 0."""
+        for database, mode in enumerate(modes):
+            self.is_cache[database] = mode
+
     def set_aside(self, Py_ssize_t records, Py_ssize_t text_bytes):
         """Space for records with so many bytes of clients' keys and values, so that a full disk refuses all
         of them or none. Raises WriteRefused."""

@@ -1,5 +1,5 @@
 cimport cython
-from cluster.storage.database cimport Database
+from cluster.storage.database cimport Database, count_found
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport int64_t
 from libc.string cimport strlen
@@ -70,8 +70,7 @@ cdef inline int64_t integer_at(Call call, Py_ssize_t index) except? -1:
 
 cdef inline void count_lookups(Call call, Py_ssize_t found, Py_ssize_t count) noexcept:
     """Count the hits and misses of a command that has read `count` keys and will not be run again."""
-    call.keyspace.shared.hits += found
-    call.keyspace.shared.misses += count - found
+    count_found(call.keyspace, found, count)
 
 
 cdef inline ReplyBudget new_budget() noexcept:

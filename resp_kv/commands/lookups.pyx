@@ -4,7 +4,7 @@ Commands that only change a key count nothing. Compiled bodies count for themsel
 """
 
 cimport cython
-from cluster.storage.shared cimport Shared
+from cluster.storage.database cimport count_found
 
 from cluster.errors import WrongType
 
@@ -47,14 +47,8 @@ cdef class CountingHandler:
         try:
             reply = self.handler(client, args)
         except WrongType:
-            add(keyspace.shared, found, count)
+            count_found(keyspace, found, count)
             raise
         if count:
-            add(keyspace.shared, found, count)
+            count_found(keyspace, found, count)
         return reply
-
-
-cdef int add(Shared shared, Py_ssize_t found, Py_ssize_t count) except -1:
-    shared.hits += found
-    shared.misses += count - found
-    return 0

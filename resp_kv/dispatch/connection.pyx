@@ -40,6 +40,7 @@ import types
 cimport cython
 from cluster.bus.waits cimport FOR_REPLICA
 from cluster.placement.keys cimport RECEIPTS
+from cluster.storage.shared cimport Lookups, Shared
 from cluster.errors import CacheFull, DiskFull, NeedsDisk, Stalled, StoreError
 from cluster.quorum.levels import BadLevel
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -211,7 +212,7 @@ cdef class Connection(Session):
                 self.argv, self.argc = self.parser.argv, self.parser.argc
                 if self.argc == 0:
                     self.traffic.turn_ns = monotonic_ns()
-                elif self.execute() == 0:
+                elif (execute_without_touch(self) if self.no_touch else self.execute()) == 0:
                     break
                 at += self.parser.used
         except ProtocolError as error:
@@ -774,6 +775,16 @@ cdef class Connection(Session):
         self.note_activity()
         self.traffic.turn_ns = monotonic_ns()
         self.receive(PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
+
+
+cdef int execute_without_touch(Connection c) except -1:
+    """`Connection.execute` for a client with CLIENT NO-TOUCH, whose lookups say nothing about a cache."""
+    cdef Shared shared = c.keyspace.shared
+    cdef Lookups cache_lookups = shared.cache_lookups
+    try:
+        return c.execute()
+    finally:
+        shared.cache_lookups = cache_lookups
 
 
 cdef inline int note_started(Connection c, Command row, list args, Py_ssize_t before,

@@ -11,6 +11,7 @@ So does one that might be refused there, or that anybody observes.
 from cluster.bus.roster cimport Roster
 from cluster.placement.keys cimport SLOTS, WHOLE, key_slot
 from cluster.storage.database cimport Database
+from cluster.storage.shared cimport Lookups
 from cluster.storage.store cimport PREFETCH_MAX
 from libc.stdint cimport uint8_t, uint64_t
 from resp_kv.commands.call cimport DONE, SHORT_REPLY_BYTES
@@ -100,7 +101,7 @@ cdef bint run_all(Connection c, list queued) except -1:
     cdef Database own = c.keyspace
     cdef Arg* argv = c.argv
     cdef Py_ssize_t argc = c.argc, start = c.reply.size, answered = 0, at
-    cdef uint64_t hits = own.shared.hits, misses = own.shared.misses
+    cdef Lookups lookups = own.shared.lookups, cache_lookups = own.shared.cache_lookups
     pipeline.leased.open(own.database, QUORUM, c.traffic.steady_ms)
     c.keyspace = pipeline.leased
     c.reply.header(c"*", len(queued))
@@ -118,7 +119,7 @@ cdef bint run_all(Connection c, list queued) except -1:
         words.release()
         if answered < len(queued):
             c.reply.truncate(start)
-            own.shared.hits, own.shared.misses = hits, misses
+            own.shared.lookups, own.shared.cache_lookups = lookups, cache_lookups
     if answered < len(queued):
         return False
     for _ in range(answered):

@@ -103,6 +103,7 @@ class Evictor:
             self.recent_reads.bytes_max = bytes_max
             self.recent_reads.use_databases(configured_modes(self.node))
         self.shared.store.recent_reads = self.recent_reads
+        self.shared.use_caches(configured_modes(self.node))
 
     def advance(self) -> None:
         """Begin the next run, if one is wanted and possible. Call it in a turn."""

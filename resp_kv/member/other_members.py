@@ -114,6 +114,7 @@ class OtherMembers(OtherNodes):
             pipeline.follow_defaults()
             pipeline.flags = usual_flags(config)
             pipeline.cuts = client.choices is None and config.get("cluster-unknown-outcome") == "disconnect"
+            pipeline.no_touch = client.no_touch
             apply_choices(client, pipeline)
 
     def count_copies(self, client: Any, wanted: int, until_ms: int | None, *,

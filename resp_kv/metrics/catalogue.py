@@ -68,6 +68,8 @@ GROUPS = {
     "Eviction": (
         counter("keys_evicted", "Keys that this node has evicted. The sum over a cluster has each key once."),
         counter("evicted_bytes", "Bytes of those keys and their values."),
+        counter("eviction_hits", "Reads in the evicting databases that found their key."),
+        counter("eviction_misses", "Reads in the evicting databases that did not."),
         gauge("eviction_bound_bytes", "The bound of the data folder, or 0 while no database evicts."),
         gauge("eviction_used_bytes", "How much of the bound the files take."),
         gauge("eviction_cache_bytes", "Estimated size of the live keys of the evicting databases."),

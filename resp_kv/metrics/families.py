@@ -38,6 +38,8 @@ STATS = (
     ("expired_keys", "keys_expired"),
     ("evicted_keys", "keys_evicted"),
     ("evicted_bytes", "evicted_bytes"),
+    ("eviction_hits", "eviction_hits"),
+    ("eviction_misses", "eviction_misses"),
 )
 ENGINE_STATS = (
     ("flushes", "flushes"),

@@ -54,6 +54,8 @@ class Stats:
     total_error_replies = since_reset("traffic", "errors")
     keyspace_hits = since_reset("shared", "hits")
     keyspace_misses = since_reset("shared", "misses")
+    eviction_hits = since_reset("shared", "cache_hits")
+    eviction_misses = since_reset("shared", "cache_misses")
     total_reads_processed = since_reset("traffic", "reads")
     total_writes_processed = since_reset("traffic", "writes")
     eventloop_cycles = since_reset("traffic", "turns")
@@ -62,7 +64,7 @@ class Stats:
 
     COMPILED = (("traffic", ("commands", "bytes_in", "bytes_out", "errors", "reads", "writes", "turns",
                              "turns_usec")),
-                ("shared", ("hits", "misses", "expired")))
+                ("shared", ("hits", "misses", "cache_hits", "cache_misses", "expired")))
     COUNTED_HERE = ("total_connections_received", "rejected_connections", "evicted_clients",
                     "unexpected_error_replies", "evicted_scripts", "client_query_buffer_limit_disconnections",
                     "client_output_buffer_limit_disconnections", "expired_subkeys", "dropped_commands",

@@ -86,7 +86,7 @@ cdef class Part(Sink):
         return self.consulted(string.value if string.value_bytes else <const char*>"", string.value_bytes)
 
     cdef int consulted(self, const char* value, Py_ssize_t size) except -1:
-        self.whole.pipeline.count_read(value != NULL)
+        self.whole.pipeline.count_read(self.whole.stored[0], value != NULL)
         scratch.resp3 = self.whole.job.resp == 3
         if value == NULL:
             scratch.null()

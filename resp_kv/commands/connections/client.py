@@ -224,6 +224,7 @@ def no_evict(client, args):
              summary="Whether this connection's reads leave the access time of keys alone.")
 def no_touch(client, args):
     client.no_touch = on_off(args[2])
+    client.node.others.renew_consistency(client)
     return OK
 
 

@@ -404,7 +404,8 @@ def resp_kv(node):
             ("appendfsync", node.config.get("appendfsync")),
             ("ended_imports", " ".join(shelf_of(node).ended_imports())), *first_expiry(node),
             ("config_warnings", "; ".join(node.config.warnings())),
-            ("old_dump_file", dump.path if dump else ""), *eviction(node), *node.host.sync_times().fields()]
+            ("old_dump_file", dump.path if dump else ""), *eviction(node), *node.host.sync_times().fields(),
+            ("eviction_hits", node.stats.eviction_hits), ("eviction_misses", node.stats.eviction_misses)]
 
 
 def eviction(node):

@@ -29,6 +29,7 @@ from cluster.atomic.marking cimport (
 from cluster.atomic.receipts cimport RECEIPT_MS, RECEIPT_REPLY_BYTES_MAX
 from cluster.atomic.view cimport View
 from cluster.placement.keys cimport PREFIX_BYTES
+from cluster.storage.shared cimport Lookups, Shared
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.fields cimport Input
 from cluster.versions.hlc cimport LOGICAL_BITS
@@ -241,13 +242,14 @@ cdef class Run:
     cdef bytes run_on_trial(self, Share share, bint is_observed=False):
         """Nothing is counted, and as a rule nobody is told of what the commands do."""
         cdef int observed = self.context.traffic.observed
-        cdef uint64_t hits = self.view.source.shared.hits, misses = self.view.source.shared.misses
+        cdef Shared shared = self.view.source.shared
+        cdef Lookups lookups = shared.lookups, cache_lookups = shared.cache_lookups
         self.context.traffic.observed = observed * is_observed
         try:
             return run_commands(self.context, share, False)
         finally:
             self.context.traffic.observed = observed
-            self.view.source.shared.hits, self.view.source.shared.misses = hits, misses
+            shared.lookups, shared.cache_lookups = lookups, cache_lookups
 
     cdef Part read(self, Part request):
         cdef Part answer = self.take_turn(request) if request.pins else self.look(request)

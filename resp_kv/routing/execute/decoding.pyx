@@ -11,7 +11,8 @@ from resp_kv.routing.execute.batch_job cimport BatchJob, make_batch_job
 from resp_kv.routing.execute.command_keys cimport (
     are_together, known_row, locked_by, may_go_without_keys, named_by)
 from resp_kv.routing.execute.job cimport (
-    BATCH, DB, NUMBERS, OF_MANY, READ_LEVEL, READ_TIMEOUT_MS, TRANSACTION, WATCHED, database_after, make_job)
+    BATCH, DB, NO_TOUCH, NUMBERS, OF_MANY, READ_LEVEL, READ_TIMEOUT_MS, TRANSACTION, WATCHED, database_after,
+    make_job)
 
 from cluster.bus.wire import BadFrame
 from cluster.quorum.failure import refusal
@@ -54,6 +55,7 @@ cpdef Job decoded_job(node, bytes key, bytes body, int flags, int write_level, w
     else:
         job = make_job(None, None, numbers[DB], 3 if flags & RESP3 else 2, None, levels)
         take_commands(job, numbers, lines_from(body, at), node.keyspaces)
+    job.no_touch = flags & NO_TOUCH != 0
     if len(head) > NUMBERS:
         job.user = node.users.sent(head[NUMBERS])
     return job

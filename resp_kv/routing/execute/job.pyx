@@ -8,7 +8,7 @@ from contextlib import nullcontext
 
 from cluster.bus.wire cimport RESP3, STRICT
 from cluster.placement.keys cimport PREFIX_BYTES, stored_key
-from cluster.storage.shared cimport Shared
+from cluster.storage.shared cimport Lookups, Shared
 from libc.stdint cimport int64_t, uint64_t
 from posix.strings cimport strcasecmp
 from resp_kv.commands.hot_keys.counter cimport KeyCounter
@@ -61,6 +61,7 @@ cdef class Job:
     cdef int begin(self, Command row, list args, int db, int resp, home, Levels job_levels) except -1:
         self.row, self.args, self.db, self.resp, self.home = row, args, db, resp, home
         self.levels, self.watched, self.taker = job_levels, NOTHING_WATCHED, NOBODY
+        self.no_touch = home is not None and home.no_touch
         return 0
 
     def like(self, args):
@@ -238,7 +239,7 @@ cdef class Job:
         self.wakeups = begin_run(self.wakeups, node, view)
         context.report = self.report = begin_report(node, view.leader is not None)
         cdef Shared shared = view.source.shared
-        cdef uint64_t hits = shared.hits, misses = shared.misses
+        cdef Lookups lookups = shared.lookups, cache_lookups = shared.cache_lookups
         cdef bint is_repeated = False
         try:
             reply = self.run_for(context, view)
@@ -275,7 +276,9 @@ cdef class Job:
             channels.held = None
             context.report.end_run()
             if is_repeated or view.reads.lacks():    # only the last run counts its lookups
-                shared.hits, shared.misses = hits, misses
+                shared.lookups, shared.cache_lookups = lookups, cache_lookups
+            elif self.no_touch:
+                shared.cache_lookups = cache_lookups
             if self.instant.fault is not None and self.is_batch and not self.is_single():
                 kind = DamagedStore if isinstance(self.instant.fault, DamagedStore) else StoreError
                 raise kind(Failure(self.instant.fault.text, True, Cause.ONE_COMMAND))
@@ -317,7 +320,7 @@ cdef class Job:
     cpdef int flags(self) except -1:
         """Return the flags of its frame."""
         return ((RESP3 if self.resp == 3 else 0) | (BATCH if self.is_batch else 0)
-                | (STRICT if self.is_transaction else 0) | self.levels.flags)
+                | (STRICT if self.is_transaction else 0) | NO_TOUCH * self.no_touch | self.levels.flags)
 
     cpdef bytes encoded(self, scripts=None, bint with_texts=False):
         """Return a line of numbers, then the watched dots, then the commands. The node's `scripts` learn the

@@ -589,7 +589,7 @@ cdef PendingReply reserve(Pipeline pipeline, int db, int resp, Levels levels, ke
     cdef Batches batches = <Batches>pipeline.batches
     cdef Roster roster = pipeline.coordinator.roster
     cdef PendingReply pending
-    if batches.traffic.observed:
+    if batches.traffic.observed or pipeline.no_touch:
         traits |= IS_PRIVATE
     if is_in_whole(first_of(keys)):
         traits |= TOUCHES_OTHERS

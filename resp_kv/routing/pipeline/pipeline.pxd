@@ -113,6 +113,7 @@ cdef class Pipeline:
     cdef public str own_limit              # what a time-out says of its connection's or user's, or None
     cdef public bint closed
     cdef public bint cuts                  # it ends where an outcome is unknown: see cluster-unknown-outcome
+    cdef public bint no_touch              # its connection has CLIENT NO-TOUCH
     cdef Py_ssize_t window, blind_window   # tickets that may be under way; the same for a GET of unknown size
     cdef int writing                       # commands under way that are no plain reads
     cdef readonly bint alone               # something is under way that may touch any key
@@ -137,7 +138,7 @@ cdef class Pipeline:
     cdef int note_row(self, Command row) except -1
     cdef int note_large(self, Py_ssize_t size) except -1
     cdef int note_words(self, bint has_timeout) except -1
-    cdef int count_read(self, bint found) except -1
+    cdef int count_read(self, bytes stored, bint found) except -1
     cdef Asked ask_otherwise(self, Asked asked) noexcept
     cdef int get(self, int database, const char* key, Py_ssize_t key_bytes, int level, Form form) except -1
     cdef int read_flags(self) except -1

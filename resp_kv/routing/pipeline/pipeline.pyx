@@ -34,7 +34,7 @@ from cluster.requests.reads cimport lend, needs_job
 from cluster.requests.request cimport OTHER_TYPE, Request
 from cluster.requests.write cimport AT_DELEGATE, IN_LOG, Write
 from cluster.storage.limits cimport check_pair
-from cluster.storage.shared cimport Shared
+from cluster.storage.shared cimport Shared, add_lookups
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.expiry cimport has_passed
 from cluster.versions.head cimport is_head
@@ -128,7 +128,7 @@ cdef class PendingReply(Reply):
         if request.found:
             lend(request, &row)
         try:
-            self.pipeline.count_read(request.found and is_there(&row, now_ms))
+            self.pipeline.count_read(request.key, request.found and is_there(&row, now_ms))
             if request.found and holds_collection(&row, now_ms):
                 self.error = WrongType().text
                 return 0
@@ -162,14 +162,14 @@ cdef class PendingReply(Reply):
             elif take_shown(&row, now_ms, &string):
                 self.found = True
                 self.value = string.value[:string.value_bytes] if request.actor & 1 else request.value
-        return self.pipeline.count_read(self.found)
+        return self.pipeline.count_read(request.key, self.found)
 
     cdef int consulted(self, const char* value, Py_ssize_t size) except -1:
         if value != NULL:
             self.found, self.value = True, value[:size]
         elif size == OTHER_TYPE:
             self.error = WrongType().text
-        self.pipeline.count_read(self.found)
+        self.pipeline.count_read(first_of(self.keys), self.found)
         return self.settle()
 
     cdef int not_consulted(self) except -1:
@@ -752,11 +752,10 @@ cdef class Pipeline:
         pending.series, pending.began_ns = command.at(level), self.traffic.turn_ns - nsec
         return pending.measure() if pending.done_with else 0
 
-    cdef int count_read(self, bint found) except -1:
-        if found:
-            self.shared.hits += 1
-        else:
-            self.shared.misses += 1
+    cdef int count_read(self, bytes stored, bint found) except -1:
+        add_lookups(&self.shared.lookups, found, 1)
+        if self.shared.is_cache[<unsigned char>PyBytes_AS_STRING(stored)[DATABASE_AT]] and not self.no_touch:
+            add_lookups(&self.shared.cache_lookups, found, 1)
         return 0
 
 

@@ -44,6 +44,36 @@ def test_on_a_cluster_the_nodes_add_up(nodes):
         assert counted(client, [node.rig for node in nodes], line) == expected, line
 
 
+def counted_in_caches(client, rigs, line):
+    all_lookups = counted(client, rigs, line)
+    return all_lookups, (sum(rig.node.stats.eviction_hits for rig in rigs),
+                         sum(rig.node.stats.eviction_misses for rig in rigs))
+
+
+def check_lookups_of_caches(client, rigs):
+    for rig in rigs:
+        caches = [keyspace.database for keyspace in rig.node.keyspaces[:2]]
+        rig.node.keyspaces[0].shared.use_caches(bytes(number in caches for number in range(256)))
+    for db, no_touch, is_counted in (0, "ON", 0), (0, "OFF", 1), (1, "ON", 0), (1, "OFF", 1), (2, "OFF", 0):
+        client.run("SELECT", db)
+        client.run("FLUSHDB")
+        client.run("CLIENT", "NO-TOUCH", no_touch)
+        for line in SETUP:
+            client.run(*line.split())
+        for line, expected in {"KV.GET {t}a": (1, 0), "MGET {t}a other": (1, 1), **COUNTED}.items():
+            wanted = expected, expected if is_counted else (0, 0)
+            assert counted_in_caches(client, rigs, line) == wanted, (db, no_touch, line)
+
+
+def test_a_cache_counts_only_its_own_lookups_and_none_without_touch(rig):
+    check_lookups_of_caches(rig, [rig])
+
+
+@pytest.mark.parametrize("number", range(3))
+def test_so_does_the_cache_of_a_cluster_wherever_a_read_runs(nodes, number):
+    check_lookups_of_caches(nodes.use_whole_database().clients[number], [node.rig for node in nodes])
+
+
 def test_a_cluster_counts_each_command_and_error_of_a_pipeline_once(nodes):
     """The rigs of one process share the rows, so a row has the sum over all nodes."""
     client, node = nodes.clients[1], nodes[1].rig.node

@@ -140,6 +140,9 @@ cdef class Execution(Proposer):
         if not self.drop_if_unwanted():
             self.start()
 
+    def is_upkeep(self):
+        return self.task is not None and self.task.is_upkeep()
+
     def end_if_stuck(self):
         """It waits for its keys, and does so for as long as an attempt may begin. While a replica is
         busy the sender goes on waiting, and would only use up its attempts."""

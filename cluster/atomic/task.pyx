@@ -105,6 +105,10 @@ cdef class Task(Sink):
         """Return whether its last run did nothing outside the view, so that parts of it may be undone."""
         return False
 
+    def is_upkeep(self):
+        """Return whether the reserve of full disks may take its writes (commits/full_disks.py)."""
+        return False
+
     cpdef before_write(self, reply):
         """Hear the reply before anything of it is stored or sent. May raise StoreError."""
         raise NotImplementedError

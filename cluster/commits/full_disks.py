@@ -3,7 +3,12 @@
 A full replica logs only the entries that remove data, and those with which a new leader finishes the work of
 the last one. It applies all that it has logged. So it can vote, follow and lead.
 
-    f   the sender's disk is full (flags 1), or has room again (0); repeated while it is full
+    f   the sender's disk is full (flags 1), is full but invites upkeep (3), or has room again (0); repeated
+        while it is full
+
+*Upkeep* is a write such as EXPIRE or RENAME, which Redis allows at its maxmemory. Only the leader sees the
+command. But where most replicas are full it proposes no other entry that adds data, so its followers take
+each such entry for upkeep.
 
 A leader refuses an entry that a majority would refuse before it logs it, and a full leader steps aside only
 if the others have room. Otherwise each refused write would cost an election, and fail the deletes behind it.
@@ -23,6 +28,7 @@ from cluster.items.removals import only_remove, sorted_by_step
 from cluster.quorum.levels import QUORUM
 
 EXPIRY_MS = 3000               # of a member's word that it is full
+IS_FULL, INVITES_UPKEEP = 1, 2
 MOST_ARE_FULL = ("MISCONF writes are refused: too many replicas of this key have a full disk. Delete keys, "
                  "or make room on the nodes that `resp-kv status` names. Reads go on")
 
@@ -35,6 +41,7 @@ class FullDisks:
         self.env, self.roster, self.replica = coordinator.env, coordinator.roster, coordinator.replica
         self.leaders = leaders
         self.until_ms: dict[int, int] = {}     # of the other members that are full
+        self.inviting: set[int] = set()        # those of them that invite upkeep
         self.has_told_full = False
         self.describe_dead_data: Callable[[], str] = str
         self.refusal = MOST_ARE_FULL
@@ -42,15 +49,19 @@ class FullDisks:
     def tick(self) -> None:
         is_full, now_ms = self.env.store.is_full, self.env.monotonic_ms
         if is_full or self.has_told_full:
-            frame = frame_of("f", flags=int(is_full))
+            flags = IS_FULL | INVITES_UPKEEP * self.env.store.invites_upkeep() if is_full else 0
+            frame = frame_of("f", flags=flags)
             for member in range(len(self.roster.members)):
                 if member != self.roster.me and self.roster.is_alive(member):
                     self.env.send_to(member, frame)
         self.has_told_full = is_full
         self.until_ms = {member: end_ms for member, end_ms in self.until_ms.items() if now_ms < end_ms}
 
-    def receive(self, member: int, is_full: bool) -> None:
-        if is_full:
+    def receive(self, member: int, flags: int) -> None:
+        self.inviting.discard(member)
+        if flags & INVITES_UPKEEP:
+            self.inviting.add(member)
+        if flags:
             if member not in self.until_ms:    # it may step aside, and commands must not be sent back to it
                 for leader in self.leaders.values():
                     leader.election.forget_target(member)
@@ -64,29 +75,44 @@ class FullDisks:
     def has_room(self, member: int) -> bool:
         return not (self.env.store.is_full if member == self.roster.me else member in self.until_ms)
 
+    def takes_upkeep(self, member: int) -> bool:
+        return self.has_room(member) or (
+            self.env.store.invites_upkeep() if member == self.roster.me else member in self.inviting)
+
     def most_have_room(self, plan: Any, level: int) -> bool:
         """Return whether the living replicas that take all writes are enough for a log's level."""
+        return self.are_enough(plan, level, self.has_room)
+
+    def are_enough(self, plan: Any, level: int, counts: Callable[[int], bool]) -> bool:
         positions = sum(1 << position for position, member in enumerate(plan.replicas)
-                        if self.has_room(member) and self.roster.is_alive(member))
+                        if counts(member) and self.roster.is_alive(member))
         return bool(plan.need_of(level, True).is_met(positions))
 
-    def admit(self, plan: Any, level: int, versions: list[Any]) -> None:
+    def admit(self, plan: Any, level: int, versions: list[Any], is_upkeep: bool) -> None:
         """Raise WriteRefused unless this node may propose entries with these Versions."""
+        is_upkeep = is_upkeep and not self.most_have_room(plan, QUORUM) and (
+            self.are_enough(plan, level, self.takes_upkeep))
         if self.env.store.is_full:
-            self.admit_here(versions)
-        elif not all(map(self.has_room, plan.replicas)) and not self.most_have_room(plan, level) and (
-                not only_remove(self.replica, sorted_by_step(self.roster, versions)[0])):
+            self.admit_here(versions, may_be_upkeep=is_upkeep)
+        elif not (is_upkeep or all(map(self.has_room, plan.replicas)) or self.most_have_room(plan, level)
+                  or only_remove(self.replica, sorted_by_step(self.roster, versions)[0])):
             raise DiskFull(self.refusal)
 
-    def admit_here(self, versions: list[Any]) -> None:
+    def admit_here(self, versions: list[Any], *, may_be_upkeep: bool = True) -> None:
         """Raise WriteRefused unless this node's full disk logs entries with these Versions. It has kept no
-        room for a part that it has refused, and leaves the end of that to the others if they can take it."""
+        room for a part that it has refused, and leaves the end of that, like upkeep, to the others if they
+        can take it."""
         others, weight, endings = sorted_by_step(self.roster, versions)
         for key in endings:
             if key not in self.replica.open_parts and self.most_have_room(self.roster.plan_for(key), QUORUM):
                 self.env.store.admit_addition()
-        if others:
-            self.replica.admit(others)
+        try:
+            if others:
+                self.replica.admit(others)
+        except DiskFull:
+            if not may_be_upkeep or self.most_have_room(self.roster.plan_for(others[0].key), QUORUM):
+                raise
+            self.env.store.admit_upkeep()
         if weight or endings:
             self.env.store.admit_step(weight)
 

@@ -89,6 +89,10 @@ cdef class Proposer:
         """Hear the outcome in a leader's log, once. `error` is None for COMMITTED and DEPOSED."""
         raise NotImplementedError
 
+    def is_upkeep(self):
+        """Return whether the reserve of full disks may take its entry (full_disks.py)."""
+        return False
+
 
 cdef class EntrySink(Sink):
     cdef int done(self, Request request) except -1:
@@ -768,7 +772,8 @@ cdef int propose(list entries, int level, uint32_t timeout_ms, Proposer proposer
         if (leader.log.slots.store.is_full or leader.log.slots.has_full_peers) and versions and (
                 not leader.is_recovering):
             leader.election.logs.full_disks.admit(
-                first.plan, leader.level, [change for entry in entries for change in entry.changes])
+                first.plan, leader.level, [change for entry in entries for change in entry.changes],
+                proposer is not None and proposer.is_upkeep())
         if versions:
             slot = fill_slot(entries, body, versions)
         for entry in entries:

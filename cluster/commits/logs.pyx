@@ -304,7 +304,7 @@ cdef class CommitLogs(FrameHandler):
         if frame.kind == COMPLETED:
             return self.receive_notices(member, frame.body[:frame.body_bytes])
         if frame.kind == DISK_FULL:
-            self.full_disks.receive(member, frame.header.flags != 0)
+            self.full_disks.receive(member, frame.header.flags)
             self.slots.has_full_peers = bool(self.full_disks.until_ms)
             return 0
         if frame.kind == APPEND:

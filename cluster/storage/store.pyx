@@ -59,6 +59,14 @@ cdef class Store:
         """Raise WriteRefused unless there is room for a write that only removes data."""
         raise NotImplementedError
 
+    def admit_upkeep(self):
+        """The same for a write such as EXPIRE, which may store a value again. It gets less of the reserve."""
+        raise NotImplementedError
+
+    def invites_upkeep(self):
+        """Return whether a store that `is_full` is far from refusing upkeep."""
+        raise NotImplementedError
+
     def admit_step(self, weight):
         """Raise WriteRefused unless a store that `is_full` has room to hold keys of this weight for a
         transaction, and to release them. A step that holds none is always taken."""

@@ -6,6 +6,7 @@ from engine.entries.range_deletes cimport RangeDeletes
 from engine.garbage.filter cimport Filter, is_deleted_at
 from engine.memory.cursor cimport MemtableCursor, walk
 from engine.memory.memtable cimport Memtable
+from engine.tables.block_reader cimport DAMAGED, THERE, next_in_block
 from engine.tables.cursor cimport TableCursor
 from engine.tables.segment_meta cimport IndexView
 from engine.tables.table cimport Table
@@ -19,12 +20,13 @@ def dropped_share(Table table not None, Filter filter not None, uint64_t blocks=
     """Return the share of the table's bytes that the filter drops, judged by so many blocks at even distances
     in the file. Raises DamagedFile, OSError."""
     cdef TableCursor cursor = TableCursor(table, None, 0)
-    cdef double total = 0
-    cdef uint64_t sample
+    cdef double total = 0, share = 0
+    cdef uint64_t sample, previous = NO_BLOCK
     with nogil:
         for sample in range(blocks):
-            enter_block(cursor, table.file_bytes * (2 * sample + 1) // (2 * blocks))
-            total += share_of_block(cursor, filter)
+            if enter_block(cursor, table.file_bytes * (2 * sample + 1) // (2 * blocks), &previous):
+                share = share_of_block(cursor, filter)
+            total += share
     return total / blocks
 
 
@@ -44,15 +46,27 @@ def live_bytes(Memtable memtable not None, uint64_t sequence, RangeDeletes range
     return total
 
 
-cdef int enter_block(TableCursor cursor, uint64_t offset) except -1 nogil:
-    """Put the cursor on the first entry of the data block at a file offset, or of the last one before it."""
+cdef int enter_block(TableCursor cursor, uint64_t offset, uint64_t* previous) except -1 nogil:
+    """Put the cursor on the first entry of the data block at a file offset, or of the last one before it.
+    Return 0 instead, and read no data, if that block is the `previous` one, as is usual for large values."""
     cdef const IndexView* top = &cursor.table.top
     cdef uint32_t block
     cursor._open_segment(min(count_up_to(top, offset), top.count - 1))     # a meta follows its blocks
     block = max(<uint32_t>1, count_up_to(&cursor.meta.index, offset)) - 1
+    if previous[0] == <uint64_t>cursor.segment << 32 | block:
+        return 0
+    previous[0] = <uint64_t>cursor.segment << 32 | block
     cursor._open_run(block)
     cursor.block = block - 1
-    return cursor._enter_next()
+    cursor._enter_next()
+    return 1
+
+
+cdef int advance_in_block(TableCursor cursor) except -1 nogil:
+    """Move to the next entry. At the end of its block the cursor becomes invalid, and reads no other."""
+    cdef int step = next_in_block(&cursor.place, &cursor.entry)
+    cursor.valid = step == THERE
+    return cursor._damaged() if step == DAMAGED else 0
 
 
 cdef uint32_t count_up_to(const IndexView* index, uint64_t offset) noexcept nogil:
@@ -65,14 +79,13 @@ cdef uint32_t count_up_to(const IndexView* index, uint64_t offset) noexcept nogi
 
 cdef double share_of_block(TableCursor cursor, Filter filter) except -1 nogil:
     """Return the share of keys and values that the filter drops, from the cursor to the end of its block."""
-    cdef uint32_t segment = cursor.segment, block = cursor.block
     cdef uint64_t size, seen = 0, dropped = 0
-    while cursor.valid and cursor.segment == segment and cursor.block == block:
+    while cursor.valid:
         size = cursor.entry.key_bytes + <uint64_t>cursor.entry.value_bytes + 1
         seen += size
         if filter.drops(&cursor.entry):
             dropped += size
         else:
             dropped += cursor.entry.value_bytes - filter.shrunk(&cursor.entry).value_bytes
-        cursor.advance()
+        advance_in_block(cursor)
     return <double>dropped / seen if seen else 0

@@ -28,6 +28,7 @@ cdef class Call:
     cdef readonly int db
     cdef readonly object node
     cdef readonly bint listening   # the client is a subscriber on RESP2, where it can do little else
+    cdef public bint no_touch      # its commands are no use of their keys: uses.pyx
     cdef int refuse_integer(self) except -1
     cdef int extend_budget(self, ReplyBudget* budget) except -1
 

@@ -1,13 +1,18 @@
-"""The commands that a single node still runs when its disk is full: those that only remove data.
+"""The writes that a single node still runs when its disk is full: those that Redis runs at its maxmemory.
 
-A script is not among them, since it could not be taken back if it added something after a removal.
-The replicas of a cluster do not see commands, and judge their records instead (cluster/items/removals.pyx).
+    removals   only remove data, and may use nearly all of the reserve
+    upkeep     the other writes without the flag denyoom, such as EXPIRE, RENAME and XREADGROUP. They may
+               store a value again, or a few bytes more, so they must leave most of it to the removals
+
+A script is judged by the commands that it calls (scripts/run.pyx). A cluster has the same two kinds, but its
+replicas do not see commands (cluster/commits/full_disks.py).
 """
 
 from collections.abc import Sequence
 from typing import Any
 
 from cluster.errors import DiskFull
+from resp_kv.commands.row import Route
 
 REMOVALS = frozenset("""
     del delex delifeq getdel kv.del kv.evict unlink
@@ -25,12 +30,20 @@ def has_room_for(store: Any, rows: Sequence[Any]) -> bool:
     try:
         return bool(store.has_room())
     except DiskFull:
-        if not only_remove(rows):
+        if may_add(rows):
             raise
-    if any(row.is_write and row.name not in FLUSHES for row in rows):
-        store.admit_removal()
+    admit_to_reserve(store, rows)
     return True
 
 
-def only_remove(rows: Sequence[Any]) -> bool:
-    return all(row.name in REMOVALS or row.name in FLUSHES for row in rows if row.is_write)
+def may_add(rows: Sequence[Any]) -> bool:
+    return any(row.may_add for row in rows)
+
+
+def admit_to_reserve(store: Any, rows: Sequence[Any]) -> None:
+    """Raise WriteRefused unless the reserve of a full disk has room for the commands."""
+    names = {row.name for row in rows if row.is_write and row.route != Route.SCRIPT} - FLUSHES
+    if not names <= REMOVALS:
+        store.admit_upkeep()
+    elif names:
+        store.admit_removal()

@@ -210,6 +210,15 @@ ONE = {
     "delex": ("RW", "delete"), "delifeq": ("RM", "delete"),
 }
 
+# These are no use of their keys, as in Redis. The commands of a script count by themselves, and a write that
+# replaces whatever is there leaves its stamp.
+NO_USE = frozenset("""
+    exists expiretime kv.conflicts kv.evict kv.hpurge kv.versions kv.where memory|usage object|encoding
+    object|freq object|idletime object|refcount pexpiretime pttl ttl type watch
+    eval eval_ro evalsha evalsha_ro fcall fcall_ro
+    del mset psetex setex unlink
+""".split())
+
 
 # COMMAND shows shard channels as keys, so that cluster clients send these to the master of their slot.
 SHARD_CHANNELS = {name: KeySpec(("not_key",), 1, last, 1)
@@ -249,8 +258,10 @@ def describe(row):
     channels    where channels stand among the words; None: nowhere
     need        what has to be allowed for each key, where keys have fixed places and are all used in one
                 way; else -1
+    uses_keys   whether it keeps its keys from being evicted
     """
     row.key_specs, row.channels = specs_of(row), CHANNELS.get(row.name)
+    row.uses_keys = bool(row.key_specs) and row.name not in NO_USE
     row.accesses = partial(accesses, row.key_specs)
     if row.channels is None and not row.movable_keys and len(row.key_specs) < 2:
         flags = row.key_specs[0].flags if row.key_specs else ()

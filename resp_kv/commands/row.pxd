@@ -34,7 +34,7 @@ cdef class Command:
     cdef public int number, need, route, traits
     cdef public int arity, first_key, last_key, key_step
     cdef public bint is_write, is_generator, no_auth, no_multi, no_script, movable_keys, is_container
-    cdef public bint at_coordinator, blocks
+    cdef public bint at_coordinator, blocks, uses_keys, may_add
     cdef public uint64_t calls, nsec, rejected_calls, failed_calls
     cdef uint64_t[LATENCY_BUCKETS] buckets    # calls by the power of two of their microseconds
     cdef Body body                 # NULL if the command is written in Python: see call.pyx

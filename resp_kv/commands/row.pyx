@@ -21,7 +21,8 @@ cdef class Command:
     arity   as in Redis: the exact number of words with the name, or -n for at least n
     keys    (first, last, step) positions of keys, last negative from the end; (0, 0, 0): none
     number  of this row among all, for the rights of users
-    key_specs, accesses, channels, need     what it does with keys and channels: see key_access.py
+    key_specs, accesses, channels, need, uses_keys     what it does with keys and channels: key_access.py
+    may_add  data, by Redis's flag denyoom: a full cache or disk refuses it (full_disk.py)
     route, traits   where it runs on a cluster: see routes.py
     nsec    wall nanoseconds spent in the handler, summed over `calls`
     demand  args -> Demand (versions/version_words.pyx): levels and a time-out in the words of one
@@ -47,6 +48,7 @@ cdef class Command:
         self.first_key, self.last_key, self.key_step = keys
         self.is_write, self.blocks = "write" in self.flags, "blocking" in self.flags
         self.no_auth = "no_auth" in self.flags
+        self.may_add = "denyoom" in self.flags
         self.no_multi, self.no_script = "no_multi" in self.flags, "noscript" in self.flags
         self.movable_keys = "movablekeys" in self.flags
         self.is_generator = handler is not None and isgeneratorfunction(handler)

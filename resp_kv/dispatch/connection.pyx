@@ -47,6 +47,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes
 from resp_kv.commands.call cimport DONE, MUST_WAIT
 from resp_kv.commands.hot_keys.counter cimport command_bytes
 from resp_kv.commands.row cimport EXEC, KEYLESS, NO_KEYS, SCRIPT
+from resp_kv.commands.uses cimport note_queued_uses, note_uses
 from resp_kv.dispatch.departure cimport holds_input, is_long_gone
 from resp_kv.dispatch.dispatcher cimport call_body
 from resp_kv.dispatch.felt_time cimport (
@@ -68,7 +69,7 @@ from resp_kv.resp.unread cimport Unread
 
 cdef object NEEDS_WORDS, STARTED, WAIT     # the imports fill them, so that no command has to look them up
 
-from resp_kv.commands.full_disk import has_room_for, only_remove
+from resp_kv.commands.full_disk import has_room_for, may_add
 from resp_kv.commands.permission import check
 from resp_kv.commands.read_port import READ_ONLY, as_read_only
 from resp_kv.commands.reply_limit import check_reply, is_short
@@ -291,6 +292,8 @@ cdef class Connection(Session):
                 or not (self.argc == row.arity or (row.arity < 0 and self.argc >= -row.arity))):
             return self.general(row)
         cdef Py_ssize_t before = self.reply.size
+        if self.traffic.recent_uses is not None:
+            note_uses(self.traffic.recent_uses, self, row)
         outcome = self.dispatcher.start(self, row, None)
         if outcome is NEEDS_WORDS:
             return self.general(row)
@@ -312,7 +315,7 @@ cdef class Connection(Session):
         """Return what `Dispatcher.start` says of a command without `args` after the exception that is being
         handled."""
         if isinstance(error, DiskFull):
-            return NEEDS_WORDS             # the command may be one that removes data
+            return NEEDS_WORDS             # the command may be one that adds no data
         if isinstance(error, Stalled):
             self.wait(WAIT_ROOM)
         if isinstance(error, (NeedsDisk, Stalled)):
@@ -407,6 +410,10 @@ cdef class Connection(Session):
                 ran = True
                 if row.route == EXEC and self.current_transaction is not None:
                     logged = args + first_key_of(self.current_transaction)
+                    if self.traffic.recent_uses is not None:
+                        note_queued_uses(self.traffic.recent_uses, self, self.current_transaction.queued)
+                elif self.traffic.recent_uses is not None:
+                    note_uses(self.traffic.recent_uses, self, row)
                 value = self.dispatcher.start(self, row, args)
                 if value is WAIT:
                     return 0
@@ -484,9 +491,9 @@ cdef class Connection(Session):
                 return False
         except DiskFull as error:
             rows = [queued for queued, _ in self.current_transaction.queued] if is_exec else [row]
-            if isinstance(error, CacheFull) and not only_remove(rows):
+            if may_add(rows):
                 raise
-            if not has_room_for(self.keyspace.shared.store, rows):
+            if not isinstance(error, CacheFull) and not has_room_for(self.keyspace.shared.store, rows):
                 return False
         self.wrote = True
         return True

@@ -47,7 +47,7 @@ cdef class Session(Call):
     cdef public uint64_t created_ms, last_used_ms        # monotonic
     cdef readonly uint64_t bytes_in
     cdef public dict watched
-    cdef public bint no_evict, no_touch, readonly, asking
+    cdef public bint no_evict, readonly, asking
     cdef public bint reads_one_replica     # READONLY applies to the command under way
     cdef readonly bint on_cluster_port     # it came by cluster-client-port
     cdef readonly bint on_read_port        # it came by sentinel-read-port: commands/read_port.py

@@ -2,8 +2,8 @@
 
 Stored keys lie in the order of their hashes, so neighbours are a random sample. The lowest score goes first:
 
-    least recently used   rank of its last read (2 bits) | stamp of its last write (62 bits)
-    nearest deadline      deadline in ms (48 bits)       | 16 mixed bits of the stamp, which break ties
+    least recently used   time of its last use or write in ms (48 bits) | 16 mixed bits of the stamp
+    nearest deadline      deadline in ms (48 bits)                      | the same; they break ties
 """
 
 from cluster.placement.keys cimport DATABASE_AT, PREFIX_BYTES
@@ -18,7 +18,7 @@ from cluster.versions.summary cimport is_summarized
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stdlib cimport free
 from libc.string cimport memcpy
-from resp_kv.eviction.recent_reads cimport READ_EARLIER
+from resp_kv.node.recent_uses cimport use_hash
 
 from cluster.versions.head import key_deadline_ms
 
@@ -33,13 +33,12 @@ cdef enum:
     PASSED_MAX = 16384                 # records, so that a walk over other databases ends soon
 
 cdef uint64_t MIXER = 0x9E3779B97F4A7C15
-cdef uint64_t DEADLINE_MS_MAX = (<uint64_t>1 << 48) - 1
+cdef uint64_t TIME_MS_MAX = (<uint64_t>1 << 48) - 1
 
 
 cdef struct Candidate:
-    uint64_t stamp, deadline_ms, size, score
+    uint64_t stamp, deadline_ms, used_ms, size, score
     uint32_t key_at, key_bytes         # of its stored key among `keys`
-    uint8_t rank
     bint is_large
 
 
@@ -87,32 +86,44 @@ cdef class Candidates(Walk):
         self.passed = self.passed + 1
         return self.count < KEYS_MAX and self.size < self.bytes_max and self.passed < PASSED_MAX
 
-    def stored_keys(self):
-        cdef Candidate* each
-        cdef list keys = []
-        for each in self.found[:self.count]:
-            keys.append(self.keys.at[each.key_at:each.key_at + each.key_bytes])
-        return keys
-
-    def note_ranks(self, bytes ranks not None):
-        """Take what one replica has answered. A key keeps the greatest of its ranks."""
+    def hashes(self):
+        """Return the 64-bit hashes under which RecentUses knows the keys."""
+        cdef uint64_t[KEYS_MAX] hashes
+        cdef const char* stored
         cdef Py_ssize_t at
-        for at in range(min(self.count, len(ranks))):
-            self.found[at].rank = max(self.found[at].rank, <uint8_t>ranks[at] & 3)
+        for at in range(self.count):
+            stored = self.keys.at + self.found[at].key_at
+            hashes[at] = use_hash(<uint8_t>stored[DATABASE_AT], stored + PREFIX_BYTES,
+                                  self.found[at].key_bytes - PREFIX_BYTES)
+        return (<char*>hashes)[:8 * self.count]
 
-    def score(self, bint by_deadline, uint64_t young_hlc):
-        """A key that was written at `young_hlc` or later has had no time to be read, and counts as read."""
+    def note_idle_times(self, bytes times not None, uint64_t now_ms):
+        """Take what the RecentUses of one node has answered. A key keeps the latest of its uses."""
+        cdef uint32_t idle_ms
+        cdef Py_ssize_t at
+        for at in range(min(self.count, len(times) // 4)):
+            memcpy(&idle_ms, <char*>times + 4 * at, 4)
+            if 0 < idle_ms <= now_ms:
+                self.found[at].used_ms = max(self.found[at].used_ms, now_ms + 1 - idle_ms)
+
+    def score(self, bint by_deadline):
         cdef Candidate* each
-        cdef uint64_t rank
+        cdef uint64_t time_ms
         for each in self.found[:self.count]:
-            if by_deadline:
-                each.score = min(each.deadline_ms, DEADLINE_MS_MAX) << 16 | each.stamp * MIXER >> 48
-            else:
-                rank = max(each.rank, <int>READ_EARLIER) if each.stamp >= young_hlc else each.rank
-                each.score = rank << 62 | each.stamp << 2 >> 2
+            time_ms = each.deadline_ms if by_deadline else max(each.used_ms, each.stamp >> 16)
+            each.score = min(time_ms, TIME_MS_MAX) << 16 | each.stamp * MIXER >> 48
 
-    def some_scores(self, Py_ssize_t count):
-        return [self.found[at].score for at in range(min(count, self.count))]
+    def sample(self, Py_ssize_t count):
+        """Return about so many (score, bytes that it stands for). A key's chance follows its size."""
+        cdef Candidate* each
+        cdef uint64_t size = 0
+        cdef list sample = []
+        for each in self.found[:self.count]:
+            size += each.size
+            if size * count >= self.size:
+                sample.append((each.score, size))
+                size = 0
+        return sample
 
     def up_to(self, uint64_t score_max):
         """Return (physical database, key, stamp, whether it is large) for the keys with at most a score."""

@@ -1,7 +1,7 @@
 """Deletes the coldest keys of a cache until so many bytes are freed (decision 0093). Each *run* has the steps
 
     walk      the next keys of a partition, from this node's store            candidates.pyx
-    consult   the other replicas say which of them they have read lately      recent_reads.pyx
+    consult   all nodes say when their clients last used them                 node/recent_uses.pyx
     evict     KV.EVICT for each key up to the threshold                       threshold.py
 
 Safety rests on KV.EVICT alone, which is an ordinary write and deletes only the version that the walk has
@@ -17,19 +17,18 @@ from typing import Any, Protocol
 from cluster.placement.keys import run_of
 from cluster.storage.zones import Range, common
 from resp_kv.eviction.candidates import ALL_KEYS, NO_KEYS, RECORD_BYTES, VOLATILE_KEYS, Candidates
-from resp_kv.eviction.recent_reads import RecentReads
 from resp_kv.eviction.sweep import Sweep
-from resp_kv.eviction.threshold import KEYS_PER_VICTIM, Threshold
+from resp_kv.eviction.threshold import SEEN_PER_FREED_BYTE, Threshold
+from resp_kv.node.recent_uses import RecentUses
 
 NO_DATABASES = bytes(256)
 RUNS_MAX = 4                       # under way at once
 RUN_BYTES_MAX = 2 << 20
 RETRY_MS = 100
-BARREN_REST, BARREN_REST_MS_MIN = 4, 500       # after a lap without a key: times its duration
-YOUNG_MS_MAX = 10_000
-LAPS_OF_A_GENERATION = 2           # of RecentReads
-BOUND_PER_FILTER_BYTE, MEMORY_PER_FILTER_BYTE = 256, 32
-FILTER_BYTES_MAX = 64 << 20
+BARREN_REST = 4                    # after a lap without a key: times its duration
+BARREN_REST_MS_MIN, BARREN_REST_MS_MAX = 500, 10_000
+BOUND_PER_USES_BYTE, MEMORY_PER_USES_BYTE = 16, 32
+USES_BYTES_MAX = 64 << 20
 
 Victim = tuple[bytes, int]         # a key, and the stamp of its version
 
@@ -46,7 +45,7 @@ class Replicas(Protocol):
     def walk(self, walk: Candidates, done: Callable[[Candidates], None]) -> None: ...
 
     def consult(self, partition: int, candidates: Candidates, then: Callable[[], None]) -> None:
-        """Tell the other replicas of a run, and add their ranks to it."""
+        """Tell the other replicas of a run, and add the uses that other nodes know."""
 
     def evict(self, db: int, victims: list[Victim], then: Callable[[list[int] | None], None]) -> None:
         """Run KV.EVICT for keys of one partition. `then` gets the replies, or None after a failure."""
@@ -73,12 +72,12 @@ class Evictor:
         self.node, self.replicas = node, replicas
         self.shared = node.keyspaces[0].shared
         self.modes = NO_DATABASES
-        self.recent_reads: RecentReads | None = None
+        self.recent_uses: RecentUses | None = None
         self.sweep, self.threshold = Sweep(node.now_ms), Threshold()
         self.ranges: dict[int, list[Range]] = {}       # of the partitions of this lap
         self.own_bytes = self.other_bytes = self.goal_bytes = 0
         self.large_bytes = RUN_BYTES_MAX               # what large collections have freed lately
-        self.runs = self.laps = self.resumes_ms = self.rotated_ms = 0
+        self.runs = self.laps = self.resumes_ms = 0
         self.is_walking = self.is_barren = self.is_by_deadline = False
         self.has_found_keys = True                     # in this lap
 
@@ -92,24 +91,23 @@ class Evictor:
             self.has_found_keys, self.is_barren, self.resumes_ms = True, False, 0
 
     def follow_config(self) -> None:
-        """Keep a filter while eviction is on, and none otherwise."""
+        """Note the uses of keys while the policy goes by them."""
         config = self.node.config
         if self.is_by_deadline != (config.get("eviction-policy") == "volatile-ttl"):
             self.is_by_deadline, self.threshold = not self.is_by_deadline, Threshold()
-        bytes_max = min(FILTER_BYTES_MAX, config.eviction_bytes // BOUND_PER_FILTER_BYTE,
-                        config.sizing.limit_bytes // MEMORY_PER_FILTER_BYTE or FILTER_BYTES_MAX)
-        self.recent_reads = (self.recent_reads or RecentReads(bytes_max)) if bytes_max else None
-        if self.recent_reads is not None:
-            self.recent_reads.bytes_max = bytes_max
-            self.recent_reads.use_databases(configured_modes(self.node))
-        self.shared.store.recent_reads = self.recent_reads
+        bytes_max = min(USES_BYTES_MAX, config.eviction_bytes // BOUND_PER_USES_BYTE,
+                        config.sizing.limit_bytes // MEMORY_PER_USES_BYTE or USES_BYTES_MAX)
+        if self.is_by_deadline or not bytes_max:
+            self.recent_uses = None
+        else:
+            self.recent_uses = self.recent_uses or RecentUses()
+            self.recent_uses.configure(configured_modes(self.node), bytes_max)
+        self.node.traffic.recent_uses = self.recent_uses
         self.shared.use_caches(configured_modes(self.node))
 
     def advance(self) -> None:
         """Begin the next run, if one is wanted and possible. Call it in a turn."""
         now_ms = self.node.monotonic_ms
-        if self.recent_reads is not None and self.recent_reads.is_full:
-            self.forget_older_reads()
         if (self.freed_bytes >= self.goal_bytes or self.is_walking or self.runs >= RUNS_MAX
                 or now_ms < self.resumes_ms or self.node.traffic.paused or self.modes == NO_DATABASES):
             return
@@ -134,25 +132,16 @@ class Evictor:
         self.is_barren, self.has_found_keys = not self.has_found_keys, False
         if self.is_barren:
             self.goal_bytes = 0
-            rest_ms = min(YOUNG_MS_MAX, BARREN_REST * self.sweep.lap_ms)
+            rest_ms = min(BARREN_REST_MS_MAX, BARREN_REST * self.sweep.lap_ms)
             self.resumes_ms = now_ms + max(BARREN_REST_MS_MIN, rest_ms)
             return
         self.laps += 1
-        if self.laps % LAPS_OF_A_GENERATION == 0:
-            self.forget_older_reads()
-
-    def forget_older_reads(self) -> None:
-        if self.recent_reads is not None:
-            self.recent_reads.rotate()
-            self.rotated_ms = self.node.now_ms
-            if not self.is_by_deadline:
-                self.threshold.lower_ranks()
 
     # -- one run ------------------------------------------------------------------------------
 
     def begin_run(self, partition: int, cursor: bytes) -> None:
         ranges = [(max(start, cursor), end) for start, end in self.ranges[partition] if end > cursor]
-        bytes_max = min(RUN_BYTES_MAX, KEYS_PER_VICTIM * (self.goal_bytes - self.freed_bytes))
+        bytes_max = min(RUN_BYTES_MAX, SEEN_PER_FREED_BYTE * (self.goal_bytes - self.freed_bytes))
         candidates = Candidates(ranges, self.modes, self.node.now_ms, bytes_max, self.large_bytes)
         self.is_walking = True
         run = Run(partition, candidates, self.shared.clock.last)
@@ -165,7 +154,7 @@ class Evictor:
             self.resumes_ms = self.node.monotonic_ms + RETRY_MS
         if candidates.count:
             self.has_found_keys, self.is_barren = True, False
-            self.own_bytes += candidates.size // KEYS_PER_VICTIM
+            self.own_bytes += candidates.size // SEEN_PER_FREED_BYTE
             self.runs += 1
             self.replicas.consult(run.partition, candidates, partial(self.evict, run))
         self.advance()
@@ -184,14 +173,16 @@ class Evictor:
         self.end_step(run)
 
     def victims_of(self, candidates: Candidates) -> list[tuple[int, bytes, int, bool]]:
-        if self.recent_reads is not None:
-            candidates.note_ranks(self.recent_reads.ranks(self.hashes_of(candidates)))
-        young_ms = max(self.rotated_ms, self.node.now_ms - min(YOUNG_MS_MAX, self.sweep.lap_ms // 2))
-        candidates.score(self.is_by_deadline, young_ms << 16)
-        return candidates.up_to(self.threshold.with_run(candidates))
+        now_ms = self.node.now_ms
+        candidates.note_idle_times(self.idle_times(candidates.hashes()), now_ms)
+        candidates.score(self.is_by_deadline)
+        score_max = self.threshold.with_run(candidates, None if self.is_by_deadline else now_ms << 16)
+        if self.recent_uses is not None:
+            self.recent_uses.horizon_ms = score_max >> 16
+        return candidates.up_to(score_max)
 
-    def hashes_of(self, candidates: Candidates) -> bytes:
-        return bytes(self.shared.store.hashes_of(candidates.stored_keys()))
+    def idle_times(self, hashes: bytes) -> bytes:
+        return b"" if self.recent_uses is None else self.recent_uses.idle_times(hashes, self.node.now_ms)
 
     def stamp_of(self, run: Run, stamp: int) -> int:
         """The head of a single node's large collection does not show its last write. But there all later
@@ -214,7 +205,7 @@ class Evictor:
     def end_step(self, run: Run) -> None:
         run.steps_left -= 1
         if not run.steps_left:
-            self.own_bytes -= run.candidates.size // KEYS_PER_VICTIM
+            self.own_bytes -= run.candidates.size // SEEN_PER_FREED_BYTE
             self.runs -= 1
             self.advance()
 

@@ -2,9 +2,11 @@
 
     EVICTION-MODES modes                        which keys of each physical database its directives give up
     EVICTION-GRANT bytes refusal                how much the callee's clients may write (eviction/throttle.py)
-    EVICTION-RUN partition cursor bytes hashes  it has walked up to the cursor, which is empty at the end of
-                                                the partition, and has freed so much more since its last call.
-                                                The reply has the callee's rank of each hash
+    EVICTION-RUN partition cursor bytes ""      to the replicas: it has walked up to the cursor, which is
+                                                empty at the end of the partition, and has freed so much more
+                                                since its last call. Release 0.6.0 needs the last word
+    EVICTION-USES hashes                        to all: when did their clients last use these keys? The reply
+                                                is that of RecentUses.idle_times
 
 A key is evicted only if the directives of a majority of the members allow that. So one node with a mistake in
 its file deletes nothing. A member that has told no modes evicts from no database.
@@ -31,7 +33,7 @@ from resp_kv.member.protocol import CallHandler, PeerProtocol
 from resp_kv.resp.encoding import elements_of, encoded_commands
 from resp_kv.routing.execute.batch_job import own_batch_job
 
-MODES, GRANT, RUN = b"EVICTION-MODES", b"EVICTION-GRANT", b"EVICTION-RUN"
+MODES, GRANT, RUN, USES = b"EVICTION-MODES", b"EVICTION-GRANT", b"EVICTION-RUN", b"EVICTION-USES"
 ALL_DATABASES = bytes([ALL_KEYS]) * len(NO_DATABASES)
 BOUND_PER_HINT_BYTE = 16           # for each absent member. Repair brings it the writes without a hint
 
@@ -51,7 +53,7 @@ class SharedEviction(LocalEviction, PeerProtocol):
         self.told_bytes = 0                            # of the evictor's `own_bytes`
 
     def calls(self) -> Mapping[bytes, CallHandler]:
-        return {MODES: self.hear_modes, GRANT: self.hear_grant, RUN: self.hear_run}
+        return {MODES: self.hear_modes, GRANT: self.hear_grant, RUN: self.hear_run, USES: self.tell_uses}
 
     @property
     def is_possible(self) -> bool:
@@ -149,27 +151,32 @@ class SharedEviction(LocalEviction, PeerProtocol):
         return bool(self.roster.preferred(self.roster.plans[partition], QUORUM) == self.roster.me)
 
     def consult(self, partition: int, candidates: Candidates, then: Callable[[], None]) -> None:
-        others = [member for member in self.roster.plans[partition].replicas if member != self.roster.me]
         freed_bytes, self.told_bytes = self.evictor.own_bytes - self.told_bytes, self.evictor.own_bytes
-        cursor = candidates.stopped_at or b""
-        args = [RUN, b"%d" % partition, cursor, b"%d" % freed_bytes, self.evictor.hashes_of(candidates)]
+        run = [RUN, b"%d" % partition, candidates.stopped_at or b"", b"%d" % freed_bytes, b""]
+        for member in self.roster.plans[partition].replicas:
+            if member != self.roster.me:
+                self.local.calls.notify(member, run)
 
         def answered() -> None:
             for reply in call.replies.values():
                 if reply.startswith(b"$"):
-                    candidates.note_ranks(reply.partition(b"\r\n")[2])
+                    candidates.note_idle_times(reply.partition(b"\r\n")[2], self.node.now_ms)
             then()
 
         call = Call(answered)
-        self.local.calls.send(call, args, others, self.local.calls.timeout_ms)
+        if not self.evictor.is_by_deadline:
+            self.local.calls.send(call, [USES, candidates.hashes()], self.local.others(),
+                                  self.local.calls.timeout_ms)
         if not call.awaited:
             answered()
 
-    def hear_run(self, member: int, words: list[bytes]) -> bytes:
-        partition, cursor, freed_bytes, hashes = words
+    def hear_run(self, member: int, words: list[bytes]) -> None:
+        partition, cursor, freed_bytes, _ = words
         self.evictor.note_run_elsewhere(int(partition), cursor or None, int(freed_bytes))
-        reads = self.evictor.recent_reads
-        return b"" if reads is None else reads.ranks(hashes)
+
+    def tell_uses(self, member: int, words: list[bytes]) -> bytes:
+        [hashes] = words
+        return self.evictor.idle_times(hashes)
 
     def evict(self, db: int, victims: list[Victim], then: Callable[[list[int] | None], None]) -> None:
         """Whatever the node's levels are, it takes the log of a majority, and no fallback counts."""

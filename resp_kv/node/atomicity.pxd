@@ -9,6 +9,7 @@ cdef class Atomicity:
     cdef object postponed
     cdef list files                        # (save, undo) of each change to a file beside the data
     cdef uint64_t began_hlc
+    cdef public object refusal             # the text of a WriteRefused in which `commit` shall end, or None
     cpdef bint is_open(self) noexcept
     cpdef int begin(self) except -1
     cpdef int commit(self) except -1

@@ -27,6 +27,7 @@ cdef class Atomicity:
 
     cpdef int begin(self) except -1:
         self.began_hlc = self.shared.clock.last
+        self.refusal = None
         self.traffic.postponed = self.postponed
         return self.shared.store.begin_writes()
 
@@ -52,6 +53,8 @@ cdef class Atomicity:
         self.traffic.postponed = None
         undo_file = None
         try:
+            if self.refusal is not None:
+                raise WriteRefused(self.refusal)
             self.shared.store.prepare_writes()
             if self.files:
                 undo_file = self.begin_undo_file()

@@ -54,5 +54,6 @@ cdef class Traffic:
     cdef readonly list told                # connections with messages that nobody has sent yet
     cdef public bint awaited               # clients wait for keys: waiting.py
     cdef public int observed               # of which commands somebody wants to know what they do
+    cdef public object recent_uses         # while a cache evicts by the use of keys: recent_uses.pyx
     cdef public WriteQuota quota           # None unless a node with evicting databases has granted one
     cdef bint has_room(self, Store store, int database, size_t command_bytes) except -1

@@ -10,4 +10,5 @@ cdef class WriteQuota:
     cdef public str refusal
     cdef public bint has_waiters           # it has held a write back since the owner reset this
     cdef public object on_waiter           # is called for the first of those, or None
+    cdef int refuse_addition(self, int database) except -1
     cdef bint admits(self, int database, size_t command_bytes) except -1

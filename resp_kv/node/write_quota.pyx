@@ -19,9 +19,14 @@ cdef class WriteQuota:
         if self.spent_bytes < self.limit_bytes:
             self.spent_bytes += command_bytes
             return True
-        if self.refusal:
-            raise CacheFull(self.refusal)
+        self.refuse_addition(database)
         if not self.has_waiters and self.on_waiter is not None:
             self.on_waiter()
         self.has_waiters = True
         return False
+
+    cdef int refuse_addition(self, int database) except -1:
+        """Raise CacheFull if no room will come for a database."""
+        if self.refusal and self.is_cache[<uint8_t>database] and self.spent_bytes >= self.limit_bytes:
+            raise CacheFull(self.refusal)
+        return 0

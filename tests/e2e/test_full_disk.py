@@ -256,8 +256,10 @@ def test_what_only_removes_works_where_other_files_have_filled_the_disk(tmp_path
         with pytest.raises(redis.ResponseError, match="MISCONF"):
             client.pipeline().delete("c").set("d", 4).execute()
         with pytest.raises(redis.ResponseError, match="MISCONF"):
-            client.eval("redis.call('DEL', KEYS[1]) redis.call('SET', KEYS[2], 1)", 2, "c", "d")
+            client.eval("redis.call('SET', KEYS[2], 1) redis.call('DEL', KEYS[1])", 2, "c", "d")
         assert client.mget("c", "d") == [b"3", None]
+        assert client.expire("c", 100) and client.rename("c", "d") and client.rename("large:hash", "other")
+        assert client.eval("return redis.call('GET', KEYS[1]) and redis.call('DEL', KEYS[1])", 1, "d") == 1
 
         for node in nodes:
             (node.folder / "ballast").unlink()

@@ -40,7 +40,11 @@ class Reserve:
     """Stands in for the DiskSpace of a full disk whose reserve lasts."""
 
     def __init__(self, can_spare):
-        self.has_spare_room = lambda: can_spare
+        self.has_spare_room = self.invites_upkeep = lambda: can_spare
+
+    def admit_upkeep(self):
+        if not self.has_spare_room():
+            self.room()
 
     def room(self):
         raise DiskFull(REFUSAL)

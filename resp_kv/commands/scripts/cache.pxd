@@ -13,6 +13,7 @@ cdef class Script:
     cdef readonly int origin
     cdef public object function        # None while it is not compiled
     cdef str name                      # None until it is first compiled
+    cdef object flags                  # of its shebang; None without one
     cdef bint read_only
 
 

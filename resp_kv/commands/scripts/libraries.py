@@ -194,6 +194,7 @@ class Functions:
             raise CommandError(refusal_of_write_flag(args[0]))
         run = Run(client, read_only=not may_write, slots=slots, name=function.name)
         run.command = args
+        run.flags = function.flags
         return self.scripts.execute(run, client, function.body, keys, argv, of_library=True)
 
 

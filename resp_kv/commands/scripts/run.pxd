@@ -21,6 +21,7 @@ cdef class Run(Caller):
     cdef readonly bint read_only, must_wait
     cdef bint is_on_replica            # it is read-only for the port of its client alone
     cdef public bint killed, wrote
+    cdef public object flags            # of its shebang or function; None for a script without a shebang
     cdef public list command            # what FUNCTION STATS shows of it; None for EVAL
     cdef Traffic traffic
     cdef object instant                 # on a cluster; else None
@@ -33,6 +34,7 @@ cdef class Run(Caller):
     cdef int prepare(self, Call home, Traffic traffic, bint read_only, slots, name) except -1
     cdef int dispatch(self, Command row, Py_ssize_t room) except -1
     cdef int run_handler(self, Command row, Py_ssize_t room) except -1
+    cdef int admit_write(self, Command row) except -1
     cdef int check_rights(self, Command row) except -1
     cdef int note_write(self, Command row) except -1
     cdef Command called_row(self)

@@ -12,9 +12,10 @@ cimport cython
 import random
 import secrets
 
-from cluster.errors import NeedsDisk, StoreError
+from cluster.errors import NeedsDisk, StoreError, WriteRefused
 from cluster.placement.keys cimport key_slot
 from cluster.quorum import failure
+from cluster.storage.store cimport Store
 from cluster.versions.causal import LateContext
 
 from cpython.object cimport PyObject_TypeCheck, PyTypeObject
@@ -22,12 +23,14 @@ from libc.stdint cimport uint64_t
 from resp_kv.commands.call cimport MUST_WAIT, word, words
 from resp_kv.commands.index cimport CommandIndex
 from resp_kv.commands.row cimport ONE_KEY, Command
+from resp_kv.commands.uses cimport note_uses
 from resp_kv.node.traffic cimport monotonic_ns
 from resp_kv.resp.parser cimport Arg
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.users.rights cimport allowed
 
 from resp_kv.commands import read_port
+from resp_kv.commands.full_disk import admit_to_reserve
 from resp_kv.commands.keys.apart import SCRIPT_REFUSED, check_together
 from resp_kv.commands.permission import check_in_script
 from resp_kv.commands.portions import run_to_end
@@ -82,6 +85,7 @@ cdef class Run(Caller):
         cdef ScriptClient client = ScriptClient.__new__(ScriptClient)
         client.home, client.node, client.resp = home, home.node, 2
         client.db, client.keyspace, client.restricted = home.db, home.keyspace, home.restricted
+        client.no_touch = home.no_touch
         self.client, self.traffic = client, traffic
         self.node = home.node
         self.read_only, self.slots, self.name = read_only, slots, name
@@ -137,7 +141,11 @@ cdef class Run(Caller):
     cdef int dispatch(self, Command row, Py_ssize_t room) except -1:
         if self.client.restricted:
             self.check_rights(row)
-        self.wrote = self.wrote or row.is_write
+        if self.traffic.recent_uses is not None:
+            note_uses(self.traffic.recent_uses, self.client, row)
+        if row.is_write:
+            self.admit_write(row)
+            self.wrote = True
         if self.instant is not None and not self.commands_seeded and row.name in RANDOM_COMMANDS:
             self.commands_seeded = True
             random.seed(self.seed())
@@ -161,6 +169,29 @@ cdef class Run(Caller):
             raise value
         if type(value) is bytes or type(value) is int or reply_bytes(value, room) <= room:
             client.reply.encode(None if value is NO_REPLY else value)
+        return 0
+
+    cdef int admit_write(self, Command row) except -1:
+        """Raise WriteRefused if a full cache or disk takes no such write. As in Redis, only a script's first
+        write counts as adding data: with flags any, unless one is allow-oom, and otherwise one that may add.
+        A reserve that runs out later undoes the whole script."""
+        cdef Store store = self.client.keyspace.shared.store
+        cdef bint adds = not self.wrote and (row.may_add if self.flags is None else
+                                             "allow-oom" not in self.flags)
+        if adds and self.traffic.quota is not None:
+            self.traffic.quota.refuse_addition(self.client.keyspace.database)
+        if self.traffic.replicated:
+            if adds and self.instant is not None:
+                self.instant.has_added = True
+        elif store.is_full:
+            if adds:
+                store.admit_addition()
+            try:
+                admit_to_reserve(store, [row])
+            except WriteRefused as refusal:
+                if self.wrote:
+                    self.node.atomicity.refusal = refusal.text
+                raise
         return 0
 
     cdef int check_rights(self, Command row) except -1:

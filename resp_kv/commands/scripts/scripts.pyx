@@ -59,6 +59,7 @@ cdef class Scripts:
         cdef Script script = self.cache.add(text, origin)
         self.compiled.add(script, function, size, script.name is None)
         script.name = script.sha.decode()
+        script.flags = flags if text.startswith(b"#!") else None
         script.read_only = "no-writes" in flags
         return script
 
@@ -92,8 +93,9 @@ cdef class Scripts:
             script = self.compile(script.text, script.origin)
         function = script.function
         run.prepare(call, self.traffic, read_only or script.read_only, slots, script.name)
+        run.flags = script.flags
         if read_only and not script.read_only:
-            if script.text.startswith(b"#!"):
+            if script.flags is not None:
                 raise CommandError(refusal_of_write_flag(word(call, 0)))
             run.is_on_replica = was_made_read_only(word(call, 0))
         if keys:

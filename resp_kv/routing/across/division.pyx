@@ -9,7 +9,7 @@ cimport cython
 from cluster.bus.roster cimport Roster
 from cluster.placement.keys cimport stored_key
 from libc.stdint cimport uint64_t
-from resp_kv.commands.row cimport SCATTER, Command
+from resp_kv.commands.row cimport SCATTER, SCRIPT, Command
 from resp_kv.resp.encoding cimport behind_reply, encoded_reply, write_command
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.routing.across.parts cimport HELD, Part, Share, new_part, new_share
@@ -22,11 +22,6 @@ from resp_kv.routing.across_slots import GETTING, SETTING
 from resp_kv.routing.execute.watching import dot_words
 
 cdef bytes ONE_ELEMENT = b"*1\r\n"
-cdef frozenset REMOVING = frozenset((
-    "del", "unlink", "getdel", "delex", "delifeq", "kv.del", "json.del", "json.forget", "hdel", "hgetdel",
-    "srem", "spop", "lpop", "rpop", "lmpop", "blpop", "brpop", "blmpop", "lrem", "ltrim", "zrem", "zpopmin",
-    "zpopmax", "zmpop", "bzpopmin", "bzpopmax", "bzmpop", "zremrangebylex", "zremrangebyrank",
-    "zremrangebyscore", "xdel", "xdelex", "xtrim", "xack", "xackdel", "xgroup|destroy", "xgroup|delconsumer"))
 
 
 @cython.final
@@ -93,7 +88,7 @@ cdef class Divided:
         piece.key, piece.db, piece.text = key, db, out.start[:out.size]
         piece.has_effects = may_have_effects(row)
         self.has_effects |= piece.has_effects
-        self.may_add = self.may_add or (row.is_write and row.name not in REMOVING)
+        self.may_add = self.may_add or row.may_add or (row.is_write and row.route == SCRIPT)
         self.size += out.size
         self.pieces.append(piece)
         return 0

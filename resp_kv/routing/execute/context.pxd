@@ -13,6 +13,7 @@ cdef class RunConditions:
     cdef dict logged                   # their number -> hashes of the lines that they have logged; or None
     cdef Py_ssize_t lines              # that the script under way has asked to log
     cdef object fault                  # the first that a command of this run has met, or None
+    cdef public bint has_added         # a script has begun to write with a command that a full disk refuses
     cdef int begin_script(self) except -1
 
 

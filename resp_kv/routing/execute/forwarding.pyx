@@ -471,6 +471,9 @@ cdef class RoutedJob(Task):
     cpdef bint is_divisible(self) except -1:
         return not self.job.messages
 
+    def is_upkeep(self):
+        return self.job.is_upkeep()
+
     cpdef before_write(self, reply):
         self.router.blocked.pending_pops.record(self.job, reply)
 

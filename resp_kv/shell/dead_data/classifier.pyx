@@ -18,12 +18,12 @@ from cluster.versions.state cimport STATE_VERSION
 from engine.entries.entry cimport DELETE, Entry, newer
 from engine.garbage.filter cimport Filter, is_deleted_at
 from engine.garbage.probe cimport Probe
-from engine.garbage.sampling cimport enter_block
+from engine.garbage.sampling cimport NO_BLOCK, advance_in_block, enter_block
 from engine.memory.cursor cimport MemtableCursor, walk
 from engine.memory.memtable cimport Memtable
 from engine.tables.cursor cimport TableCursor
 from engine.tables.table cimport Table
-from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.stdint cimport uint8_t, uint64_t
 from libc.string cimport memcpy, memset
 from resp_kv.shell.storage.rows cimport give_row
 
@@ -79,15 +79,12 @@ cdef class Classifier:
     def of_blocks(self, Table table not None, offsets):
         """Return how many of the blocks at these ascending file offsets each class fills."""
         cdef TableCursor cursor = TableCursor(table, None, 0)
-        cdef uint64_t offset, block, previous = ~<uint64_t>0
+        cdef uint64_t offset, previous = NO_BLOCK
         blocks = dict.fromkeys(NAMES, 0.0)
         for offset in offsets:
             with nogil:
-                enter_block(cursor, offset)
-                block = <uint64_t>cursor.segment << 32 | cursor.block
-                if block != previous:
+                if enter_block(cursor, offset, &previous):
                     self.count_block(cursor)
-                previous = block
             total = max(1, sum(self.sums))
             for name, size in zip(NAMES, self.sums):
                 blocks[name] += size / total
@@ -105,12 +102,11 @@ cdef class Classifier:
         return dict(zip(NAMES, self.sums))
 
     cdef int count_block(self, TableCursor cursor) except -1 nogil:
-        cdef uint32_t segment = cursor.segment, block = cursor.block
         cdef const Entry* e = &cursor.entry
         memset(self.sums, 0, sizeof(self.sums))
-        while cursor.valid and cursor.segment == segment and cursor.block == block:
+        while cursor.valid:
             self.count(e, self.is_dropped(e) or self.is_replaced(e), TABLE_ENTRY_BYTES)
-            cursor.advance()
+            advance_in_block(cursor)
         return 0
 
     cdef int is_dropped(self, const Entry* e) except -1 nogil:

@@ -43,6 +43,8 @@ DISK_PER_ALLOWANCE = 16        # a small disk has a smaller one
 TABLES_PER_ALLOWANCE = 50      # it grows with the data, so that deletes can leave garbage in every table
 # Shares of the allowance: a replica stores what it has missed, deletes wait for room, deletes are refused.
 CATCH_UP_ABOVE, WAIT_BELOW, REFUSE_BELOW = 0.75, 0.5, 0.25
+# A replica asks leaders for upkeep, such as EXPIRE, and a store takes it. The gap is for what is on its way.
+INVITE_ABOVE, UPKEEP_ABOVE = 0.65, 0.55
 COPIES = 2                     # of a write: in the log, and in a table
 WAIT_S_MAX = 10.0              # a node reads no frames of the others while its writes wait
 GARBAGE_SHARE = 0.02           # makes a table worth a rewrite
@@ -60,6 +62,8 @@ REMEDY = ("Delete keys (DEL, UNLINK, FLUSHDB and FLUSHALL work), remove other fi
 REFUSAL = f"MISCONF writes are refused: {FULL}. {REMEDY}. Reads go on"
 USED_UP = (f"MISCONF writes are refused: {FULL}, and the reserve for deletes is used up. Try again later, "
            "use FLUSHDB or FLUSHALL, remove other files or enlarge the disk. Reads go on")
+ONLY_DELETES = (f"MISCONF writes are refused: {FULL}, and the rest of the reserve is for deletes. Try again "
+                f"later. {REMEDY}. Reads go on")
 HOLDS_TOO_MUCH = (f"MISCONF writes are refused: {FULL}, and the reserve has no room for this transaction "
                   "across slots. Delete fewer keys at once, or delete them without MULTI. Reads go on")
 
@@ -214,6 +218,17 @@ class DiskSpace:
             if self.is_used_up():
                 raise WriteRefused(f"{USED_UP}. {self.dead_data}")
         self.note_garbage()
+
+    def admit_upkeep(self) -> None:
+        """Raise DiskFull unless the reserve has room for a write such as EXPIRE, beside that for deletes."""
+        if self.spare_share() <= UPKEEP_ABOVE:
+            self.reserve.grow_to(self.wanted_bytes())
+            if self.spare_share() <= UPKEEP_ABOVE:
+                raise DiskFull(f"{ONLY_DELETES}. {self.dead_data}")
+        self.note_garbage()
+
+    def invites_upkeep(self) -> bool:
+        return self.spare_share() > INVITE_ABOVE
 
     def admit_step(self, weight: int) -> None:
         """Answer for Store.admit_step. Holding keys and releasing them each write their weight, and must

@@ -3,7 +3,6 @@ from cluster.versions.row cimport Row
 from engine.engine cimport Engine
 from engine.log.patch cimport PatchWriter
 from libc.stdint cimport uint32_t, uint64_t
-from resp_kv.eviction.recent_reads cimport RecentReads
 from resp_kv.shell.counting.changes cimport KeyJournal
 from resp_kv.shell.counting.sparse_ranges cimport SparseRanges
 from resp_kv.shell.expiry.tracker cimport ExpiryTracker
@@ -15,7 +14,6 @@ cdef class EngineStore(Store):
     cdef readonly Engine engine
     cdef readonly ExpiryTracker expiry
     cdef public object space       # the DiskSpace, which sets `is_full`; None where no reserve is kept
-    cdef public RecentReads recent_reads   # None while no database evicts
     cdef readonly object damage    # see damage.py
     cdef readonly object counter   # the KeyCounter
     cdef KeyJournal journal        # that of the counter

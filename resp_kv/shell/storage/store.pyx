@@ -22,7 +22,6 @@ from engine.log.patch cimport Bytes, Patch, base_bytes_min, open_patch, rebuild
 from engine.memory.nodes cimport prefix_of
 from engine.staging cimport lend
 from libc.stdint cimport uint32_t, uint64_t
-from resp_kv.eviction.recent_reads cimport note_read
 from resp_kv.node.blocking_reads cimport note_blocking_read
 from resp_kv.node.traffic cimport monotonic_ns
 from resp_kv.shell.counting.changes cimport note_key
@@ -144,8 +143,6 @@ cdef class EngineStore(Store):
             self.is_retrying = False
             if answer == FOUND and entry.value_bytes > self.largest_value_bytes:
                 self.largest_value_bytes = entry.value_bytes
-            if self.recent_reads is not None and answer == FOUND and entry.kind == PUT:
-                note_read(self.recent_reads, key, self.engine.records.last_hash)
             answer = give_row(answer, &entry, out)
             if self.tracks_unsynced and self.engine.synced_position < self.engine.written_position + (
                     self.engine.log.dirty() or len(self.callbacks)):
@@ -225,15 +222,6 @@ cdef class EngineStore(Store):
             raise refused(error) from None
         return self.space.room() if self.is_full else 1
 
-    def hashes_of(self, list keys not None):
-        """Return the 64-bit hashes under which `recent_reads` knows stored keys."""
-        cdef bytearray hashes = bytearray(8 * len(keys))
-        cdef Py_ssize_t at
-        cdef bytes key
-        for at, key in enumerate(keys):
-            (<uint64_t*><char*>hashes)[at] = key_hash(key, len(key))
-        return bytes(hashes)
-
     def has_room_to_remove(self):
         """Fetches and repair do not wait for a brake that only another node has asked for."""
         if not self.braked or self.first is not None or self.engine.write_pressure():
@@ -251,6 +239,13 @@ cdef class EngineStore(Store):
     def admit_removal(self):
         if self.is_full:
             self.space.admit_removal()
+
+    def admit_upkeep(self):
+        if self.is_full:
+            self.space.admit_upkeep()
+
+    def invites_upkeep(self):
+        return self.space.invites_upkeep()
 
     def admit_step(self, weight):
         self.space.admit_step(weight)

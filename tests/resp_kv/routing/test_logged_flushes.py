@@ -241,6 +241,8 @@ class NoReserve:
     def has_spare_room(self):
         return False
 
+    admit_upkeep, invites_upkeep = room, has_spare_room
+
     def note_garbage(self):
         pass
 

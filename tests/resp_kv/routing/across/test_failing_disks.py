@@ -27,10 +27,12 @@ class FailedLog:
     def room(self, weight=0):
         raise WriteRefused(FAILED)
 
-    admit_addition = admit_removal = admit_step = room
+    admit_addition = admit_removal = admit_upkeep = admit_step = room
 
     def has_spare_room(self):
         return False
+
+    invites_upkeep = has_spare_room
 
 
 @pytest.fixture

@@ -23,4 +23,3 @@ COPIES_ON_ONE_MACHINE = 6      # every copy on a sole machine, and `shared_ports
 CLIENT_PORT_BY_DEFAULT = 6     # members announce a cluster-client-port that no directive names
 SHARED_USERS = 6               # members without a record of users begin to share them, as founders do
 CLOCK_SETTING = 6              # clients see the majority's system time, and the document has its shift
-NO_TOUCH_IN_JOBS = 6           # a forwarded script says that its client has chosen CLIENT NO-TOUCH

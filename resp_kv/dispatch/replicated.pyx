@@ -404,7 +404,7 @@ cdef bint may_join(Connection c, Pipeline pipeline, Command row, const Arg* key)
 
 cdef int join_batch(Connection c, Pipeline pipeline, Command row, const Arg* key, list stored) except -1:
     """`stored` are the command's keys if it has several in a spread database."""
-    if c.cold or ((c.gated or c.no_touch) and row.route == SCRIPT):
+    if c.cold or (c.gated and row.route == SCRIPT):
         return GENERAL_PATH
     cdef bytes first = stored_key(c, key) if stored is None else stored[0]
     if row.is_write:

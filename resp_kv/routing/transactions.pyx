@@ -128,7 +128,7 @@ cdef bint is_for_whole_database(client, Job job) except -1:
     """Return whether a transaction of commands with keys may join the batch of a whole database. Its first
     key then stands for all, since they lie together."""
     cdef int database = (<Database>client.keyspace).database
-    if database < WHOLE or not job.queued or job.watched or client.restricted or client.no_touch:
+    if database < WHOLE or not job.queued or job.watched or client.restricted:
         return False
     cdef bytes key = job.queued[0][1][1]
     if len(key) > KEY_BYTES_MAX:

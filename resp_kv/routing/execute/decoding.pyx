@@ -58,7 +58,6 @@ cpdef Job decoded_job(node, bytes key, bytes body, int flags, int write_level, w
     job.no_touch = flags & NO_TOUCH != 0
     if len(head) > NUMBERS:
         job.user = node.users.sent(head[NUMBERS])
-        job.no_touch = len(head) > NUMBERS + 1
     return job
 
 
@@ -115,10 +114,10 @@ cdef list take_line(bytes body, Py_ssize_t* at):
 
 
 cdef int take_numbers(list head, int64_t* numbers) except -1:
-    """Parse the first line, behind whose numbers may stand a user, and then NO_TOUCH. Raises BadFrame."""
+    """Parse the first line, behind whose numbers may stand a user. Raises BadFrame."""
     cdef bytes word
     cdef Py_ssize_t i
-    if not NUMBERS <= len(head) <= NUMBERS + 2:
+    if not NUMBERS <= len(head) <= NUMBERS + 1:
         raise BadFrame(DAMAGED)
     for i in range(NUMBERS):
         word = head[i]

@@ -32,7 +32,6 @@ cdef class Job:
     cdef public tuple taker            # the blocked client that it pops for (pending_pops.py)
     cdef readonly Wakeups wakeups      # of the clients that wait for its keys; None while nobody waits here
     cdef public object user            # of a script from another node, unless that user may do everything
-    cdef bint no_touch                 # the client of such a script has said CLIENT NO-TOUCH
     cdef public RunConditions instant
     cdef Report report                 # of its last run
     cdef object batch                  # the Batch that it was made of, at the node of its clients; or None

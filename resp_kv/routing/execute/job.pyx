@@ -23,7 +23,6 @@ from resp_kv.routing.execute.command_keys cimport has_pattern, locked_by, named_
 
 from cluster.atomic.seen_writes import check_can_log
 from cluster.errors import DamagedStore, NeedsDisk, StoreError, WrongType
-from cluster.placement.cluster_version import NO_TOUCH_IN_JOBS
 from cluster.quorum import levels
 from cluster.quorum.failure import Cause, Failure, refusal
 from resp_kv.commands.connections.transactions import selected
@@ -47,7 +46,6 @@ OF_ALL_KEYS = frozenset(("keys", "dbsize"))
 PAGES_MAX = 16                     # that such a command reads in one run
 CONDITIONS = {"hsetex": frozenset((b"FNX", b"FXX")), "msetex": frozenset((b"NX", b"XX"))}
 cdef dict NOTHING_WATCHED = {}
-cdef bytes NO_TOUCH = b"no-touch"      # behind the user, in the first line of an encoded job
 
 
 cdef class Job:
@@ -241,8 +239,7 @@ cdef class Job:
             self.instant.node = node
         context.instant = self.instant
         context.prepare(node, view, self.db, self.resp, self.home, self.user)
-        if context.traffic.recent_uses is not None:
-            context.no_touch = self.no_touch if self.home is None else self.home.no_touch
+        context.no_touch = self.no_touch
         self.instant.has_added = False
         self.instant.draws, channels = 0, node.channels
         channels.held = self.messages = []
@@ -342,15 +339,11 @@ cdef class Job:
         cdef char[24] digits
         cdef int64_t number
         cdef bytes user = user_to_send(self)
-        cdef bint no_touch = user is not None and self.home.no_touch and (
-            self.home.node.cluster.version >= NO_TOUCH_IN_JOBS)
-        out.header(b"*", NUMBERS + (user is not None) + no_touch)
+        out.header(b"*", NUMBERS + (user is not None))
         for number in numbers:
             out.bulk(digits, write_number(digits, number))
         if user is not None:
             out.bulk(user, len(user))
-        if no_touch:
-            out.bulk(NO_TOUCH, len(NO_TOUCH))
         for (db, key), dot in self.watched.items():
             write_command(out, [b"%d" % db, key, *dot_words(dot)])
         self.write_commands(out, scripts, with_texts)
@@ -417,10 +410,9 @@ cdef bint may_have_effects(Command row) except -1:
 
 
 cdef bytes user_to_send(Job job):
-    """Return the rights of a client whose commands may touch keys that they do not name, if it is restricted
-    or has said NO-TOUCH."""
+    """Return the rights of a restricted client whose commands may touch keys that they do not name."""
     cdef Command row
-    if job.home is not None and (job.home.restricted or job.home.no_touch):
+    if job.home is not None and job.home.restricted:
         for row, _ in job.commands():
             if row.route == SCRIPT or row.route == SORT:
                 return job.home.user.to_send

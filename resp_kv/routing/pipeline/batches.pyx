@@ -505,7 +505,7 @@ cdef bint enqueue(Pipeline pipeline, Job job, bint touches_others, bint silent) 
     cdef int traits = (IS_BLIND * (kind_of_job(pipeline.coordinator.roster, job) == PLAIN_WRITE)
                        | IS_TRANSACTION * (job.row is None) | TOUCHES_OTHERS * touches_others
                        | IS_SILENT * silent)
-    if (touches_others or job.row is None) and (job.home.restricted or job.home.no_touch):
+    if (touches_others or job.row is None) and job.home.restricted:
         traits |= IS_PRIVATE
     for row, args in commands:
         traits |= HAS_SCRIPT * (row.route == SCRIPT) | HAS_EFFECTS * may_have_effects(row)

@@ -157,10 +157,17 @@ class Affinity:
         self.hand_over(self.roster.me if is_favoured else -1)
         self.report(WAS_SATURATED * was_saturated)
 
+    def give_way(self) -> None:
+        """End this node's claim, and make none for a while: its clients are being sent to another node."""
+        if self.roster.favoured == self.roster.me:
+            self.claim(False)
+        self.counts = Counts()
+        self.claim_ms = self.env.steady_ms() + IDLE_MS
+
     def hand_over(self, member: int) -> None:
         now_ms = self.env.steady_ms()
         self.roster.favoured, self.roster.handover_ms = member, now_ms + self.env.timers.anywhere(HANDOVER)
-        self.claim_ms, self.handovers = now_ms + PAUSE_MS, self.handovers + 1
+        self.claim_ms, self.handovers = max(self.claim_ms, now_ms + PAUSE_MS), self.handovers + 1
 
     def report(self, flags: int = 0) -> None:
         flags |= CLAIMS * (self.roster.favoured == self.roster.me) | IGNORES_SLOTS * self.ignores_slots()

@@ -383,6 +383,19 @@ cdef class Roster:
         cdef int position = plan.position(member)
         return position >= 0 and bool(self.demoted[plan.partition] >> position & 1)
 
+    def appoint(self, Plan plan, appointed, passed_over):
+        """Rank the `appointed` replicas of a partition first, and the `passed_over` ones with the outlying
+        ones. This replaces the call before, and lasts as long as the plan."""
+        cdef uint32_t positions = sum([self.is_outlying(plan, member) << position
+                                       for position, member in enumerate(plan.replicas)])
+        for position, member in enumerate(plan.replicas):
+            if member in appointed:
+                positions &= ~(<uint32_t>1 << <int>position)
+            elif member in passed_over:
+                positions |= <uint32_t>1 << <int>position
+        self.demotions += positions != plan.outlying
+        plan.outlying = positions
+
     cdef int ranked(self, Plan plan, int rank) noexcept:
         """Return the position of the readable replica that has this rank as a coordinator: the favoured node
         comes first, and the others follow as they are placed. Outlying ones rank behind those, since each of
@@ -406,8 +419,9 @@ cdef class Roster:
         return 0
 
     def is_outlying(self, Plan plan, int member):
-        """Return whether a replica ranks behind those of a data centre that has a majority."""
-        return bool(plan.outlying >> plan.position(member) & 1)
+        """Return whether a replica lies outside a data centre that has a majority, whoever is appointed."""
+        return plan.near != plan.everywhere and bool(
+            levels.outlying(plan.places[:plan.readable]) >> plan.position(member) & 1)
 
     def next_in_rank(self, Plan plan, int member):
         """Return the readable replicas that rank behind a member."""

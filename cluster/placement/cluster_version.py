@@ -22,4 +22,5 @@ OVERLAPPED_SYNCS = 6           # entries and paired writes that are answered bef
 COPIES_ON_ONE_MACHINE = 6      # every copy on a sole machine, and `shared_ports` in documents
 CLIENT_PORT_BY_DEFAULT = 6     # members announce a cluster-client-port that no directive names
 SHARED_USERS = 6               # members without a record of users begin to share them, as founders do
+APPOINTED_MASTERS = 6          # SENTINEL FAILOVER, and the claims that follow from it
 CLOCK_SETTING = 6              # clients see the majority's system time, and the document has its shift

@@ -487,7 +487,7 @@ sentinel("sentinel-master", MasterNames(), "mymaster",
          "A name that Sentinel clients ask for. Its master is the leader of the database, by default of the "
          "first whole one.", ours=True, needs=SENTINEL)
 sentinel("sentinel-requirepass", Password(), "",
-         "Password of the Sentinel port, which shows addresses and no data; empty: none.",
+         "Password of the Sentinel port, which shows no data; empty: none, and no SENTINEL FAILOVER.",
          mutable=True, ours=True, needs=given("sentinel-port"))
 sentinel("sentinel-tls", YesNo(), "no",
          "Whether the Sentinel port speaks TLS, and names the master's tls-port.", ours=True, needs=SENTINEL)

@@ -17,12 +17,18 @@ from cluster.placement.document import Document
 from cluster.placement.keys import stored_key
 from cluster.quorum import levels
 from cluster.timing import timers
-from resp_kv.commands.connections.client import age_s
-from resp_kv.config.sentinel import TOOL_NAME, databases_by_name
+from resp_kv.config.sentinel import databases_by_name
+from resp_kv.member.failovers import Failovers, follows_sentinels
 from resp_kv.member.protocol import FrameHandler, Header, PeerProtocol
-from resp_kv.node.consistency import has_own_levels
 from resp_kv.sentinel.monitor import HEARTBEAT_MS, Monitor, Replicas
-from resp_kv.sentinel.status import READ_PORT_MARK, Status, decoded, read_port_in
+from resp_kv.sentinel.status import (
+    FAILOVER_MARK,
+    READ_PORT_MARK,
+    Status,
+    decoded,
+    failover_in,
+    read_port_in,
+)
 
 log = logging.getLogger("resp_kv.sentinel")
 
@@ -40,6 +46,7 @@ class Heartbeats(PeerProtocol):
         monitored = tuple(sorted(set(databases_by_name(get).values()))) if port else ()
         own = Status(port, separate_tls_port(get), monitored, {})
         self.monitor = Monitor(self, own, self.node.monotonic_ms)
+        self.failovers = Failovers(self)
         self.read_port: int = get("sentinel-read-port") and (
             get("sentinel-announce-read-port") or get("sentinel-read-port"))
         self.on_update: Callable[[], None] = lambda: None
@@ -68,6 +75,10 @@ class Heartbeats(PeerProtocol):
                 self.monitor.read_ports[member] = read_port_in(body)
                 self.update_soon()
                 return
+            if body.startswith(FAILOVER_MARK):
+                self.monitor.accept_appointment(*failover_in(body))
+                self.update_soon()
+                return
             status = decoded(body)
         except ValueError as error:
             raise BadFrame(str(error)) from None
@@ -92,6 +103,7 @@ class Heartbeats(PeerProtocol):
             return
         self.monitor.tell_read_port(self.read_port)
         self.monitor.update(self.node.monotonic_ms, beat)
+        self.failovers.follow_claims()
         if self.monitor.groups and not self.is_beating:
             self.is_beating = True
             self.node.host.call_later(self.local.host.until_next_ms(HEARTBEAT_MS), self.beat)
@@ -108,8 +120,8 @@ class Heartbeats(PeerProtocol):
             self.shed_clients(any(group.has_been_master for group in lost))
 
     def shed_clients(self, has_been_master: bool) -> None:
-        clients = [client for client in self.node.clients.values() if (has_been_master or client.on_read_port)
-                   and (client.pipeline is None or not has_own_levels(client)) and not may_be_tool(client)]
+        clients = [client for client in self.node.clients.values()
+                   if (has_been_master or client.on_read_port) and follows_sentinels(client)]
         if clients:
             log.warning("too few replicas are heard: closing %d client connections, so that their clients "
                         "ask a Sentinel for the master", len(clients))
@@ -140,9 +152,7 @@ class Heartbeats(PeerProtocol):
         return list(self.local.others())
 
     def replicas(self, database: int) -> Replicas:
-        """A spread database has no single leader; that of one of its partitions stands for it."""
-        coordinator, number = self.local.coordinator, self.local.membership.document.databases[database]
-        plan = coordinator.roster.plan_for(stored_key(number, b""))
+        coordinator, plan = self.local.coordinator, self.plan_of(database)
         holders = list(filter(self.counts, plan.replicas)) or plan.replicas
         candidates = [member for member in plan.replicas[:plan.readable] if member in holders]
         candidates.sort(key=lambda member: coordinator.roster.is_outlying(plan, member))
@@ -152,6 +162,11 @@ class Heartbeats(PeerProtocol):
                    if coordinator.roster.is_demoted(plan, member) and not coordinator.roster.is_busy(member)]
         return Replicas(candidates, holders, quorum, coordinator.replica.is_refilling(plan.partition),
                         demoted)
+
+    def plan_of(self, database: int) -> Any:
+        """A spread database has no single leader; that of one of its partitions stands for it."""
+        number = self.local.membership.document.databases[database]
+        return self.local.coordinator.roster.plan_for(stored_key(number, b""))
 
     def counts(self, member: int) -> bool:
         """Return whether a member counts at the default write level, which may be local to a data centre."""
@@ -164,11 +179,6 @@ class Heartbeats(PeerProtocol):
     def suspect(self, member: int) -> None:
         """Clients that wait at a frozen leader send nothing from which this node could learn of it."""
         self.local.coordinator.remote.suspect(member, self.silence_ms)
-
-
-def may_be_tool(client: Any) -> bool:
-    """A new connection has a second to say so, with its first command."""
-    return client.name == TOOL_NAME.encode() or not (client.last_command or age_s(client))
 
 
 def separate_tls_port(get: Callable[[str], Any]) -> int:

@@ -5,6 +5,8 @@ from typing import NamedTuple, Protocol
 
 from resp_kv.config.addresses import is_loopback
 
+NO_SUCCESSOR = "NOGOODSLAVE No suitable replica to promote"
+
 
 class Instance(NamedTuple):
     """One of a node's ports. An empty host means the address that the client came to."""
@@ -34,3 +36,6 @@ class Directory(Protocol):
 
     def sentinels(self) -> Sequence[Instance]:
         """Return the Sentinels of the other members."""
+
+    def fail_over(self, name: bytes) -> None:
+        """Begin to replace the master of a name that has one. Raises CommandError."""

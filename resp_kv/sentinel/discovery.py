@@ -9,13 +9,14 @@ from typing import Any
 
 from resp_kv.errors import CommandError
 from resp_kv.printable import printable
-from resp_kv.resp.values import NULL_ARRAY, Simple
+from resp_kv.resp.values import NULL_ARRAY, OK, Simple
 from resp_kv.sentinel.directory import Directory, Instance, Master
 
-REFUSED = frozenset(b"config debug failover flushconfig info-cache is-master-down-by-addr monitor "
-                    b"pending-scripts remove reset set simulate-failure".split())
+REFUSED = frozenset(b"config debug flushconfig info-cache is-master-down-by-addr monitor pending-scripts "
+                    b"remove reset set simulate-failure".split())
 HELP = ("SENTINEL <subcommand> [<arg>]. Subcommands are:",
         "CKQUORUM <master-name>", "    Check that this node hears enough replicas to name a master.",
+        "FAILOVER <master-name>", "    Make another replica the master. Needs sentinel-requirepass.",
         "GET-MASTER-ADDR-BY-NAME <master-name>", "    Return the host and port of a master.",
         "MASTER <master-name>", "    Show one master.",
         "MASTERS", "    Show all masters.",
@@ -86,6 +87,11 @@ class Discovery:
         usable = 1 + sum(other.is_up for other in self.directory.sentinels())
         return Simple(f"OK {usable} usable Sentinels. Quorum and failover authorization can be reached")
 
+    def fail_over(self, name: bytes) -> Simple:
+        self.check_quorum(name)
+        self.directory.fail_over(name)
+        return OK
+
     def my_id(self) -> str:
         return self.node_id
 
@@ -149,6 +155,7 @@ def follower_events(old: Master, new: Master) -> Iterator[tuple[bytes, Instance]
 
 SUBCOMMANDS: dict[bytes, tuple[Callable[..., Any], int]] = {       # the handler, and how many arguments
     b"ckquorum": (Discovery.check_quorum, 1),
+    b"failover": (Discovery.fail_over, 1),
     b"get-master-addr-by-name": (Discovery.master_address, 1),
     b"get-primary-addr-by-name": (Discovery.master_address, 1),    # PRIMARY is Valkey's word
     b"help": (Discovery.help, 0),

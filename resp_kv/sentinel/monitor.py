@@ -14,6 +14,8 @@ a monitored database send every member a heartbeat (status.py), and each decides
                 has been eligible for SETTLE_MS and has all data, since each switch breaks clients' pools
     demoted     a replica that is behind or slow (cluster/standing) is available only if no other is. The
                 master is replaced when it has been demoted for a while
+    appointed   SENTINEL FAILOVER asks the first other replica to claim. That one then comes first in the
+                order, for as long as its claim is the greatest
 
 A replica that signals that it is busy counts as heard, since it sends no heartbeat during a long command.
 
@@ -233,6 +235,9 @@ class Monitor:
         grace_ms = self.cluster.length_ms(timers.SENTINEL_DEMOTED)
         current = [one for one in available
                    if one in starting or not group.is_passed_over(one, self.clock_ms, grace_ms)]
+        if group.claim is not None and group.claim.is_appointed:
+            master = group.claim.master
+            return sorted(current or available, key=lambda member: member != master)
         return current or available
 
     def starting_too(self, database: int, members: Sequence[int]) -> set[int]:
@@ -250,3 +255,15 @@ class Monitor:
         me, claim = self.cluster.me, group.claim or Claim(0, -1)
         if available[:1] == [me] and claim.master != me and (is_settled or claim.master not in available):
             group.claim = Claim(claim.epoch + 1, me)
+
+    def successor(self, database: int, master: int) -> int | None:
+        """Return the first other replica that is eligible and has all data, or None."""
+        replicas = self.cluster.replicas(database)
+        return next((member for member in replicas.candidates if member != master
+                     and member not in replicas.demoted and self.is_eligible(member, database)), None)
+
+    def accept_appointment(self, database: int, epoch: int) -> None:
+        """Replace the claim with this epoch, unless a later one has done so. Call `update` afterwards."""
+        me, group = self.cluster.me, self.groups.get(database)
+        if group is not None and self.is_eligible(me, database) and (group.claim or (0,))[0] <= epoch:
+            group.claim = Claim(epoch + 1, me, is_appointed=True)

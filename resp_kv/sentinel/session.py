@@ -2,6 +2,9 @@
 
 It shares nothing with the client port but the protocol. In particular it has its own channels and no PUBLISH,
 because whoever could publish +switch-master could send clients to any address.
+
+Lettuce stays with the first Sentinel that completes its handshake, which is HELLO, AUTH or PING. So without a
+quorum these close the connection, as the questions do.
 """
 
 import hmac
@@ -117,6 +120,7 @@ class Session:
     # -- the connection -----------------------------------------------------------------------
 
     def ping(self, args: list[bytes]) -> Any:
+        self.discovery.known_names()
         if self.only_listens:
             return [b"pong", args[0] if args else b""]
         return args[0] if args else Simple("PONG")
@@ -132,6 +136,7 @@ class Session:
         if user != b"default" or (
                 self.password and not hmac.compare_digest(digest_of(password), self.password.encode())):
             raise CommandError(WRONG_PASSWORD)
+        self.discovery.known_names()
         self.is_authenticated = True
         return OK
 
@@ -142,6 +147,7 @@ class Session:
             self.auth(list(credentials))
         if not self.is_authenticated:
             raise CommandError(LOGIN_FIRST)
+        self.discovery.known_names()
         self.client.resp = version
         if name is not None:
             self.client.name = name
@@ -158,6 +164,9 @@ class Session:
     # -- the Sentinel -------------------------------------------------------------------------
 
     def sentinel(self, args: list[bytes]) -> Any:
+        if args[0].lower() == b"failover" and not self.password:
+            raise CommandError("ERR SENTINEL FAILOVER needs a login, and this port has no password: set "
+                               "sentinel-requirepass, and connect again")
         return self.discovery.run(args[0], args[1:])
 
     def role(self, args: list[bytes]) -> list[Any]:

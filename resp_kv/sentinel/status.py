@@ -1,6 +1,7 @@
 """What members tell each other about their Sentinels. On the bus it is JSON, as the body of a frame `s`.
 
-Such a frame may instead tell the sender's read port: "r" and its digits.
+Such a frame may instead tell the sender's read port: "r" and its digits. Or it may ask the receiver to
+become a master: "f" and, as JSON, the database and the epoch of the claim that it shall replace.
 """
 
 import json
@@ -13,6 +14,7 @@ from cluster.placement.member import MEMBERS_MAX
 
 PORT_END, EPOCH_END = 1 << 16, 1 << 62
 READ_PORT_MARK = b"r"
+FAILOVER_MARK = b"f"
 
 
 class Claim(NamedTuple):
@@ -20,6 +22,7 @@ class Claim(NamedTuple):
 
     epoch: int
     master: int
+    is_appointed: bool = False         # by SENTINEL FAILOVER
 
 
 class Report(NamedTuple):
@@ -38,8 +41,10 @@ class Status(NamedTuple):
     reports: Mapping[int, Report]      # by database, for those of which it is a replica
 
     def encoded(self) -> bytes:
-        return json.dumps([self.sentinel_port, self.tls_port, self.monitored,
-                           list(self.reports.items())]).encode()
+        """An ordinary claim has only two fields, which is all that release 0.6.0 reads."""
+        reports = [(database, (claim and claim[:3 if claim.is_appointed else 2], eligible))
+                   for database, (claim, eligible) in self.reports.items()]
+        return json.dumps([self.sentinel_port, self.tls_port, self.monitored, reports]).encode()
 
 
 @lru_cache(maxsize=64)                 # most heartbeats repeat the last one
@@ -62,10 +67,25 @@ def read_port_in(body: bytes) -> int:
         raise ValueError("a damaged read port") from None
 
 
+def failover_request(database: int, epoch: int) -> bytes:
+    return FAILOVER_MARK + json.dumps([database, epoch]).encode()
+
+
+def failover_in(body: bytes) -> tuple[int, int]:
+    """Return the database and the epoch in a body that begins with FAILOVER_MARK. Raises ValueError."""
+    try:
+        database, epoch = json.loads(body.removeprefix(FAILOVER_MARK))
+        return _below(DATABASE_COUNT, database), _below(EPOCH_END, epoch)
+    except (ValueError, TypeError, RecursionError):
+        raise ValueError("a damaged request for a failover") from None
+
+
 def _report(claim: Any, eligible: Any) -> Report:
     if claim is not None:
-        epoch, master = claim
-        claim = Claim(_below(EPOCH_END, epoch), _below(MEMBERS_MAX, master))
+        epoch, master, *rest = claim
+        if rest not in ([], [True]):
+            raise ValueError(rest)
+        claim = Claim(_below(EPOCH_END, epoch), _below(MEMBERS_MAX, master), bool(rest))
     return Report(claim, tuple([_below(MEMBERS_MAX, member) for member in eligible]))
 
 

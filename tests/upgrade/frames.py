@@ -140,7 +140,11 @@ def of_versions(header, body):
 def of_sentinel(header, body):
     if body.startswith(status.READ_PORT_MARK):
         return status.read_port_in(body), body
-    return status.decoded(body), status.decoded(body).encoded()
+    told = status.decoded(body)
+    reports = {database: report._replace(claim=report.claim[:2])       # 0.6.0 appoints no masters
+               if report.claim and not report.claim.is_appointed else report
+               for database, report in told.reports.items()}
+    return told._replace(reports=reports), told.encoded()
 
 
 BODIES = {

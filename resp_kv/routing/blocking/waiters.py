@@ -233,7 +233,7 @@ class BlockedClients:
         if now_ms >= self.forget_ms:
             self.forget_ms = now_ms + RENEW_MS
             self.vain_reads.clear()
-        membership = roster.plans, roster.favoured, [
+        membership = roster.plans, roster.favoured, roster.demotions, [
             (roster.is_alive(member), roster.is_responsive(member)) for member in range(len(roster.members))]
         if self.membership != membership:
             self.membership = membership

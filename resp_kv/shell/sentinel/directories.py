@@ -4,8 +4,9 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from resp_kv.config.sentinel import databases_by_name
+from resp_kv.errors import CommandError
 from resp_kv.member.heartbeats import Heartbeats, separate_tls_port
-from resp_kv.sentinel.directory import Directory, Instance, Master
+from resp_kv.sentinel.directory import NO_SUCCESSOR, Directory, Instance, Master
 
 
 def directory_of(server: Any) -> Directory:
@@ -31,6 +32,9 @@ class SingleNode:
     def sentinels(self) -> Sequence[Instance]:
         return []
 
+    def fail_over(self, name: bytes) -> None:
+        raise CommandError(NO_SUCCESSOR)
+
 
 class ClusterMember:
     """It answers with what its Monitor has found, at the addresses that the members announce."""
@@ -46,7 +50,7 @@ class ClusterMember:
         group = self.monitor.groups.get(database)
         if group is None or group.claim is None or not group.has_quorum:
             return None
-        epoch, member = group.claim
+        epoch, member, _ = group.claim
         if member not in self.local.membership.document.present:
             return None
         status = self.monitor.own if member == self.heartbeats.me else self.monitor.statuses.get(member)
@@ -67,6 +71,9 @@ class ClusterMember:
         return [self.instance(member, status.sentinel_port)._replace(is_up=roster.is_alive(member))
                 for member, status in sorted(self.monitor.statuses.items())
                 if status.sentinel_port and self.heartbeats.counts(member)]
+
+    def fail_over(self, name: bytes) -> None:
+        self.heartbeats.failovers.begin(self.databases[name])
 
     def instance(self, member: int, port: int) -> Instance:
         """Return a member's address with another port, or with its client port for 0."""

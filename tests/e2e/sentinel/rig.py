@@ -15,6 +15,7 @@ from pathlib import Path
 
 import redis
 
+from resp_kv.config.sentinel import TOOL_NAME
 from tests.e2e.cluster import Cluster
 from tests.e2e.server import ROOT, eventually
 from tests.e2e.two_servers import free_port
@@ -56,6 +57,16 @@ def leader_of(cluster):
     with cluster.running()[0].client(db=DATABASE, protocol=3) as client:
         address = client.execute_command("KV.WHERE", "any")[b"replicas"][0][b"address"]
     return [node.port for node in cluster.nodes].index(int(address.rpartition(b":")[2]))
+
+
+def leading(cluster):
+    """The numbers of the nodes that lead the log of the database."""
+    def leads(node):
+        with node.client(protocol=3, client_name=TOOL_NAME) as client:
+            logs = client.execute_command("KV.LEADERS")[DATABASE][b"logs"]
+        return any(log[b"leads"] == b"yes" for log in logs)
+
+    return [number for number, node in enumerate(cluster.nodes) if leads(node)]
 
 
 def master_at(address):

@@ -19,6 +19,7 @@ from tests.e2e.sentinel.rig import (
     SentinelCluster,
     installed_clients,
     leader_of,
+    leading,
     master_at,
 )
 from tests.e2e.server import eventually, read_to_end
@@ -86,6 +87,51 @@ def test_kill(tmp_path):
                 message = subscriber.get_message(timeout=60)["data"].decode()
             new = cluster.master(old)
             assert message == f"mymaster 127.0.0.1 {cluster[old].port} 127.0.0.1 {cluster[new].port}"
+
+
+def fail_over(cluster, asked):
+    """The port has a password only for this connection, since the client programs know none."""
+    with cluster[asked].client() as node:
+        node.config_set("sentinel-requirepass", "secret")
+        with redis.Redis(*cluster.sentinels[asked], password="secret") as sentinel:
+            sentinel.ping()
+            node.config_set("sentinel-requirepass", "")
+            assert sentinel.execute_command("SENTINEL", "FAILOVER", "mymaster") == b"OK"
+
+
+def test_a_rehearsed_failover_moves_the_lead_and_the_clients_and_repeats_no_write(tmp_path):
+    with SentinelCluster(tmp_path, *FEW_PARTITIONS) as cluster:
+        eventually(lambda: cluster.master() == leader_of(cluster))
+        old, counts = cluster.master(), []
+        writer = redis.Sentinel(cluster.sentinels).master_for("mymaster", db=DATABASE, retry=None)
+        blocked = cluster[old].link()
+        blocked.send([(b"BLPOP", b"nothing", b"0")])
+
+        def write():
+            with contextlib.suppress(redis.ConnectionError):
+                counts.append(writer.incr("count"))
+                return writer.info("server")["tcp_port"]
+
+        eventually(lambda: write() == cluster[old].port and leading(cluster) == [old])
+        with subscriber_at(cluster.sentinels[old]) as subscriber:
+            fail_over(cluster, old - 1)
+            message = subscriber.get_message(timeout=60)["data"].decode()
+        new = cluster.master(old)
+        assert message == f"mymaster 127.0.0.1 {cluster[old].port} 127.0.0.1 {cluster[new].port}"
+        eventually(lambda: write() == cluster[new].port)
+        assert leading(cluster) == [new] and read_to_end(blocked.socket) == b""
+        assert counts == list(range(1, len(counts) + 1))
+        fail_over(cluster, new)
+        eventually(lambda: leading(cluster) == [old])      # without a command
+        assert cluster.master() == old and not any("Traceback" in node.log for node in cluster.nodes)
+
+
+@pytest.mark.long
+def test_all_clients_go_on_through_a_rehearsed_failover(tmp_path):
+    with SentinelCluster(tmp_path) as cluster, working_clients(cluster, tmp_path) as old:
+        fail_over(cluster, old)
+        new = cluster.master(old)
+        eventually(lambda: "closing" in cluster[old].log and leading(cluster) == [new])
 
 
 @pytest.mark.long

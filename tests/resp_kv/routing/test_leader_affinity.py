@@ -58,6 +58,18 @@ def test_the_node_with_the_clients_leads_and_forwards_nothing(nodes):
     assert nodes[0].coordinator.stats()["favoured_node"] == nodes[0].coordinator.roster.name_of(2)
 
 
+def test_a_node_that_gives_way_to_an_appointed_replica_makes_no_claim_for_a_while(nodes):
+    favour(nodes, 2)
+    for node in nodes:
+        roster = node.coordinator.roster
+        for plan in roster.plans:
+            roster.appoint(plan, [1], plan.replicas)
+        node.coordinator.affinity.give_way()
+    periods = 2 * PAUSE_MS // PERIOD_MS
+    assert load(nodes, {2: ["INCR n"] * RATE}, periods) == (6 + periods) * RATE
+    assert favoured(nodes) == {-1} and leaders(nodes) == [1]
+
+
 @pytest.mark.parametrize("commands", [
     {2: ["INCR n"] * (RATE // 4)}, {0: ["GET n"] * RATE},
     {2: ["INCR n"] * RATE, 1: ["INCR m"] * RATE}, {1: ["GET m"] * RATE, 2: ["INCR n"] * RATE}],

@@ -8,7 +8,15 @@ from types import SimpleNamespace
 import pytest
 
 from resp_kv.sentinel.monitor import HEARTBEAT_MS, SETTLE_MS, Monitor, Replicas
-from resp_kv.sentinel.status import Claim, Report, Status, decoded, read_port_in
+from resp_kv.sentinel.status import (
+    Claim,
+    Report,
+    Status,
+    decoded,
+    failover_in,
+    failover_request,
+    read_port_in,
+)
 from tests.sizes import seeds
 
 DATABASE, SILENCE_MS = 1, 1250
@@ -91,6 +99,13 @@ class Net:
 
     def group(self, number):
         return self.members[number].monitor.groups[DATABASE]
+
+    def fail_over(self, asked):
+        claim = self.group(asked).claim
+        successor = self.members[asked].monitor.successor(DATABASE, claim.master)
+        self.members[successor].monitor.accept_appointment(
+            *failover_in(failover_request(DATABASE, claim.epoch)))
+        self.run(HEARTBEAT_MS)
 
     def answers(self):
         """The master that each running member names, in their order; None where it has no quorum."""
@@ -223,6 +238,51 @@ def test_a_returned_replica_takes_over_only_when_it_has_had_all_data_for_a_while
     assert net.answers() == [1, 1, 1]
     net.run(HEARTBEAT_MS)
     assert net.answers() == [0, 0, 0]
+
+
+def test_an_appointed_master_stays_until_the_next_failover_also_when_the_first_replica_restarts():
+    net = Net(4)
+    net.fail_over(asked=3)
+    net.run(2 * SETTLE_MS)
+    assert net.answers() == [1] * 4
+    net.kill(0)
+    net.start(0)
+    net.run(2 * SETTLE_MS)
+    assert net.answers() == [1] * 4 and net.group(0).claim.epoch == 2
+    net.fail_over(asked=1)
+    assert net.answers() == [0] * 4
+
+
+def test_an_appointment_ends_when_the_master_fails():
+    net = Net()
+    net.fail_over(asked=0)
+    net.kill(1)
+    assert net.answers() == [0] * 2
+    net.start(1)
+    net.run(2 * SETTLE_MS)
+    assert net.answers() == [0] * 3
+
+
+def test_only_a_replica_that_is_current_and_heard_is_a_successor():
+    net = Net()
+    net.demoted = (1,)
+    assert net.members[0].monitor.successor(DATABASE, 0) == 2
+    net.kill(2)
+    assert net.members[0].monitor.successor(DATABASE, 0) is None
+
+
+def test_a_request_for_a_claim_that_is_replaced_already_is_ignored():
+    net = Net()
+    net.fail_over(asked=0)
+    net.members[2].monitor.accept_appointment(DATABASE, 1)
+    net.run(HEARTBEAT_MS)
+    assert net.answers() == [1] * 3
+
+
+@pytest.mark.parametrize("body", [b"f", b"f[1]", b"f[1, -1]", b"f[999, 1]", b"f7", b'f[1, "1"]'])
+def test_a_damaged_request_for_a_failover_is_refused(body):
+    with pytest.raises(ValueError, match="damaged"):
+        failover_in(body)
 
 
 def test_the_master_follows_a_move_of_the_database():

@@ -5,6 +5,7 @@ from hashlib import sha256
 
 import pytest
 
+from resp_kv import commands
 from resp_kv.sentinel.directory import Instance, Master
 from resp_kv.sentinel.discovery import SUBCOMMANDS, Discovery
 from resp_kv.sentinel.session import COMMAND_BYTES_MAX, COMMANDS, SUBSCRIPTIONS_MAX, Session
@@ -18,6 +19,10 @@ READERS = SECOND._replace(port=8379), Instance("c" * 40, "fd00::3", 8379, is_up=
 class Directory:
     def __init__(self, **masters):
         self.known = {name.encode(): master and Master(master, 7, 2) for name, master in masters.items()}
+        self.failovers = []
+
+    def fail_over(self, name):
+        self.failovers.append(name)
 
     def masters(self):
         return self.known
@@ -49,7 +54,8 @@ def fields(reply):
     ("SENTINEL REPLICAS mymaster", b"*0\r\n"),
     ("SENTINEL MYID", b"$40\r\n" + b"d" * 40 + b"\r\n"),
     ("SENTINEL CKQUORUM mymaster", b"+OK 2 usable Sentinels."),
-    ("SENTINEL FAILOVER mymaster", b"-ERR SENTINEL FAILOVER is refused"),
+    ("SENTINEL FAILOVER mymaster", b"-ERR SENTINEL FAILOVER needs a login"),
+    ("SENTINEL RESET mymaster", b"-ERR SENTINEL RESET is refused"),
     ("SENTINEL MASTER", b"-ERR wrong number of arguments for 'sentinel|master'"),
     ('SENTINEL "a\\r\\nb"', b"-ERR unknown subcommand 'a\\r\\nb'"),
     ("ROLE", b"*2\r\n$8\r\nsentinel\r\n*1\r\n$8\r\nmymaster\r\n"),
@@ -101,12 +107,40 @@ def test_a_client_is_told_an_address_that_it_can_reach(announced, came_to, told)
 
 
 @pytest.mark.parametrize("line", ["SENTINEL MASTERS", "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster",
-                                  "SENTINEL SENTINELS mymaster", "SUBSCRIBE +switch-master"])
-def test_without_a_quorum_a_question_closes_the_connection(line):
+                                  "SENTINEL SENTINELS mymaster", "SUBSCRIBE +switch-master",
+                                  "PING", "HELLO", "HELLO 3", "AUTH default any"])
+def test_without_a_quorum_a_question_or_handshake_closes_the_connection(line):
     session = session_of(mymaster=None)
     assert ask(session, "SENTINEL CKQUORUM mymaster").startswith(b"NOQUORUM") and not session.is_closing
-    assert session.feed(b"PING\r\n%s\r\nPING\r\n" % line.encode()) == b"+PONG\r\n"
+    assert session.feed(b"CLIENT ID\r\n%s\r\nCLIENT ID\r\n" % line.encode()) == b":5\r\n"
     assert session.is_closing
+
+
+@pytest.mark.parametrize("login", ["AUTH secret", "AUTH default secret", "HELLO 3 AUTH default secret"])
+def test_without_a_quorum_a_login_closes_the_connection(login):
+    session = session_of("secret", mymaster=None)
+    assert session.feed(login.encode() + b"\r\n") == b"" and session.is_closing
+
+
+def test_a_quorum_for_one_name_completes_the_handshake():
+    assert session_of(mymaster=None, shop=FIRST).feed(b"PING\r\n") == b"+PONG\r\n"
+
+
+def test_a_failover_needs_a_login_a_name_and_a_quorum():
+    session = session_of("secret", mymaster=FIRST, shop=None)
+    assert ask(session, "SENTINEL FAILOVER mymaster").startswith(b"NOAUTH")
+    ask(session, "AUTH secret")
+    assert ask(session, "SENTINEL FAILOVER other") == b"ERR No such master with that name"
+    assert ask(session, "SENTINEL FAILOVER shop").startswith(b"NOQUORUM")
+    assert session.feed(b"sentinel failover mymaster\r\n") == b"+OK\r\n"
+    assert session.discovery.directory.failovers == [b"mymaster"]
+
+
+def test_a_login_to_a_port_without_a_password_allows_no_failover():
+    session = session_of()
+    assert session.feed(b"AUTH default any\r\n") == b"+OK\r\n"
+    assert b"sentinel-requirepass" in ask(session, "SENTINEL FAILOVER mymaster")
+    assert session.discovery.directory.failovers == []
 
 
 def test_a_switch_reaches_channels_and_patterns():
@@ -185,6 +219,7 @@ def test_subscriptions_are_limited():
 
 
 def test_any_words_get_a_reply_whose_errors_are_one_line():
+    commands.load()                        # CLIENT takes the arities from the table
     chance = random.Random(1)
     words = [*SUBCOMMANDS, b"mymaster", b"2", b"3", b"auth", b"setname", b"default", b"", b"\xff\r\n", b"[*"]
     for _ in range(300):

@@ -16,6 +16,6 @@ def test_a_history_passes(seed):
 
 @pytest.mark.parametrize("canary, what", [
     ("loyal", "no new master"), ("silent", "does not know of a return"), ("lasting", "stays slow"),
-    ("endless", "do not return")])
+    ("endless", "do not return"), ("unranked", "does not keep the lead")])
 def test_a_canary_is_caught(search, canary, what):
     search.catch(masters, canary, what, 0)

@@ -12,12 +12,17 @@ Then that master retires, or is killed, frozen or cut off, for so long that it i
     when it is back, no node names it in a MOVED for a while, and it knows that itself
     in the end each partition's master is its first replica, in the node's data centre if any, and claims it
 
+Last, a Sentinel is asked for a failover:
+
+    all Sentinels name another master, which all prefer as the leader, also after SETTLE_MS
+
 The canaries:
 
     loyal        no replica claims a database that has had a master
     silent       nobody tells a returned member how long it has to wait
     lasting      a report of pressure never lapses
     endless      no timer ends the wait of a returned member
+    unranked     an appointed master keeps its rank as a leader
 """
 
 from contextlib import nullcontext
@@ -27,9 +32,10 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 from cluster.timing.timers import NEAR_MS
+from resp_kv.member.failovers import Failovers
 from resp_kv.member.pressure import VALID_MS, SharedPressure
 from resp_kv.member.returns import RETURN_MS_MAX, Returns
-from resp_kv.sentinel.monitor import Monitor
+from resp_kv.sentinel.monitor import SETTLE_MS, Monitor
 from tests.sim.call_world import CallWorld
 from tests.sim.clock import stream
 from tests.sim.faults import KINDS, draw_schedule
@@ -58,6 +64,7 @@ CANARIES = {
     "silent": partial(patch.object, Returns, "repeat", lambda self, member: None),
     "lasting": partial(patch.object, SharedPressure, "let_lapse", lambda self: None),
     "endless": partial(patch.object, Returns, "update_at", lambda self, at_ms: None),
+    "unranked": partial(patch.object, Failovers, "rank_replicas", lambda self: None),
 }
 
 
@@ -80,6 +87,15 @@ class SentinelNode(ServingNode):
             if group.has_quorum and group.claim is not None:
                 return group.claim.master
         return None
+
+    def preferred_leader(self):
+        heartbeats = self.member.heartbeats
+        [database] = heartbeats.monitor.groups
+        return self.member.coordinator.roster.preferred(heartbeats.plan_of(database), heartbeats.write_level)
+
+    def fail_over(self):
+        [database] = self.member.heartbeats.monitor.groups
+        self.deliver(self.member.heartbeats.failovers.begin, database)
 
     def report_pressure(self):
         self.deliver(self.member.host.report_pressure, USEC_PER_KIB)
@@ -127,6 +143,7 @@ class MasterWorld(CallWorld):
         self.check_pressure()
         self.check_failover(master)
         self.check_return(master)
+        self.check_rehearsal()
 
     def check_pressure(self):
         slow = self.random.choice(self.nodes)
@@ -171,6 +188,17 @@ class MasterWorld(CallWorld):
         self.expect(lambda: all(node.has_the_first_map() for node in self.nodes), RETURN_MS_MAX,
                     "the slots do not return to their masters")
         self.expect(lambda: agreed_master(self.nodes) is not None, FAILOVER_MS, "the Sentinels disagree")
+
+    def check_rehearsal(self):
+        self.loop.run(self.loop.now_ms + SETTLE_MS)        # the first replica may have yet to return
+        old = agreed_master(self.nodes)
+        self.random.choice(self.nodes).fail_over()
+        self.expect(lambda: agreed_master(self.nodes) not in (None, old), FAILOVER_MS,
+                    "SENTINEL FAILOVER brings no new master")
+        new = agreed_master(self.nodes)
+        self.loop.run(self.loop.now_ms + SETTLE_MS + FAILOVER_MS)
+        if agreed_master(self.nodes) != new or {node.preferred_leader() for node in self.nodes} != {new}:
+            raise Anomaly("the appointed master does not keep the lead")
 
     def expect(self, condition, within_ms, complaint):
         end_ms = self.loop.now_ms + within_ms

@@ -4,6 +4,9 @@ fsspec cuts a password at / or #, and does not undo percent-encoding. So the URL
 password is passed beside it. Earlier releases took a password as it was written, so that is tried first, and
 the decoded one second. They also took a folder with an @, which cannot always be told from a password with
 a /. Errors then show nothing of what precedes the @.
+
+A cache in front, as in simplecache::s3://BUCKET, is left out. A backup passes each file once, so a cache would
+only fill the local disk, and `--verify` would read the copy in place of what is stored.
 """
 
 import re
@@ -17,11 +20,13 @@ LOCAL_PROTOCOLS = frozenset({"file", "local", "memory"})
 WEB_PROTOCOLS = frozenset({"http", "https"})           # their client takes the login from the URL itself
 # fsspec can put other file systems in front, as in simplecache::ftp://HOST/FOLDER.
 CHAIN = re.compile(r"((?:[\w+.-]+(?:://[^:]*)?::)*)([\w+.-]+)://(.*)", re.DOTALL)
+CACHES = re.compile(r"^(?:(?:simplecache|filecache|blockcache|cached)(?:://)?::)+")
 HOST_AND_PORT = re.compile(r"@[^/]*:[0-9]")
 
 
 def location_of(text: str) -> tuple[str, list[dict[str, Any]]]:
     """Return the URL for `fsspec.url_to_fs`, and the options to try it with, in order. Raises Failure."""
+    text = CACHES.sub("", text)
     found = CHAIN.fullmatch(text)
     if found is None or found[2] in LOCAL_PROTOCOLS:
         return text, [{}]

@@ -18,6 +18,7 @@ from resp_kv.cli.backups.manifest import absent_from, facts_about, newest, short
 from resp_kv.cli.backups.node_copy import NodeCopy
 from resp_kv.cli.backups.survey import survey
 from resp_kv.cli.backups.target import Target, bytes_of, same_source
+from resp_kv.cli.backups.uploads import abort_abandoned
 from resp_kv.cli.failure import Failure, complain
 from resp_kv.cli.output import progress, tell
 from resp_kv.printable import size
@@ -95,6 +96,7 @@ def take(target, found, password, keep):
     facts = found.facts
     copies = [NodeCopy(address, password, found.members[address]) for address in found.reachable]
     with Claim(target) as claim, side_by_side(copies) as each:
+        uploads_warning = abort_abandoned(target, claim)
         with progress("flushing memtables"):
             hlc = max(each(NodeCopy.start))
         each(lambda copy: copy.cut(hlc))
@@ -117,9 +119,10 @@ def take(target, found, password, keep):
             target.write(name, taken)
         gone = surplus([*earlier, taken | {"name": name}], keep)
         if keep:
-            target.forget(gone)
-    return {"name": name, "nodes": len(nodes), "bytes": bytes_of(nodes), "copied_bytes": new_bytes,
+            target.forget(gone, with_aborted=not uploads_warning)      # only their records tell the uploads
+    done = {"name": name, "nodes": len(nodes), "bytes": bytes_of(nodes), "copied_bytes": new_bytes,
             "forgotten": len(gone)} | facts_about(absent)
+    return done | {"warning": "\n".join(filter(None, [done["warning"], uploads_warning])) or None}
 
 
 def absent_members(found, copies):

@@ -91,7 +91,7 @@ class Target:
     def __init__(self, url):
         location, attempts = location_of(url)
         self.given, url = url, without_passwords(url, [url])
-        scheme, colon, rest = url.partition(":")
+        scheme, colon, rest = location.partition(":")
         if colon and scheme in BUCKET_PROTOCOLS and not rest.startswith(("//", ":")):
             raise Failure(f"{url} is not a valid backup destination: write {scheme}://BUCKET/FOLDER")
         try:
@@ -103,7 +103,8 @@ class Target:
         except Exception as error:         # each store has its own, such as for a refused login
             raise Failure(f"cannot use {url}: {self.cause_of(error)}") from None
         self.url, protocol = url, self.files.protocol
-        self.in_bucket = (protocol if isinstance(protocol, str) else protocol[0]) in BUCKET_PROTOCOLS
+        self.protocol = protocol if isinstance(protocol, str) else protocol[0]
+        self.in_bucket = self.protocol in BUCKET_PROTOCOLS
         if self.in_bucket:
             self.check_bucket()
 
@@ -170,15 +171,25 @@ class Target:
         nodes = [node | {"files": [file._asdict() for file in node["files"]]} for node in backup["nodes"]]
         number = PARTIAL_FORMAT if backup.get("absent") else FORMAT
         text = json.dumps({"format": number} | backup | {"nodes": nodes}, indent=1).encode()
+        if not self.can_rename():
+            with self.failures():
+                self.files.pipe_file(self.path(f"{name}.json"), text)
+            return
         self.keep("files", name, [text])
         with self.failures():
             self.sync("files")
             self.files.mv(self.path("files", name), self.path(f"{name}.json"))
             self.sync()
 
-    def forget(self, names):
+    def can_rename(self) -> bool:
+        """An object appears whole without that. There fsspec's `mv` is a copy, and takes paths for globs."""
+        import fsspec
+
+        return not self.in_bucket and type(self.files).mv is not fsspec.AbstractFileSystem.mv
+
+    def forget(self, names, *, with_aborted=True):
         """Delete these backups, and those of their files and of aborted runs that no other backup has."""
-        aborted = self.read_pending()
+        aborted = self.read_pending() if with_aborted else {}
         places = places_of(map(self.read, names)).union(*aborted.values())
         with self.pending(places):
             for name in names:

@@ -42,7 +42,7 @@ from cluster.versions.head cimport Head, head_record, is_head, is_spread, live_i
 from cluster.versions.packed cimport (
     Packed, changed_packed, new_packed, open_packed, packed_items, timed_packed)
 from cluster.versions.sibling cimport Unwrapped
-from cluster.versions.state cimport unwrap
+from cluster.versions.state cimport state_of, unwrap
 from cluster.versions.summarized cimport plain_head, summarized_head, summary_in
 from cluster.versions.summary cimport is_summarized
 from cluster.versions.value_types import TYPE_NAMES
@@ -505,8 +505,11 @@ cdef class Keyspace(Database):
             levels.need(level, ("here",), "here")
         return 0
 
-    def copies(self, key):
+    def copies(self, bytes key):
         """What each replica has: see KeyspaceView.copies. This node is the only one."""
+        cdef Row row
+        if self.find_any(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), &row) == FOUND and is_head(&row):
+            return [Copy(0, state_of(&row), "")]
         return [Copy(0, self.state(key), "")]
 
     # -- many keys ----------------------------------------------------------------------------

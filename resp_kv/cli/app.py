@@ -146,7 +146,10 @@ def where(
     db: Annotated[int, typer.Option("--db", help="Its database.")] = 0,
     as_json: Json = False,
 ) -> None:
-    """Show the replicas of a key, and the version that each one holds."""
+    r"""Show the replicas of a key, and the version that each one holds.
+
+    The key may have escapes such as \xff, as the tools and the console print it.
+    """
     places.where(key, db, at, password, as_json)
 
 

@@ -87,7 +87,7 @@ class Connection:
         self.address = self.dialled = address
         self.user = environment.user() or "default"
         files = environment.tls_files()
-        self.tls = files if files.authorities else None
+        self.tls: environment.TlsFiles | None = files if files.authorities else None
         context = self.tls and self.tls.context()
         connect_s = min(timeout_s, CONNECT_S_MAX)
 
@@ -145,6 +145,11 @@ class Connection:
         except MissingRight:
             return ""
 
+    def spare_keys(self) -> None:
+        """Let its reads count neither as a use of a key nor for a cache's hit ratio, if the user may."""
+        with contextlib.suppress(MissingRight):
+            self.ask("CLIENT", "NO-TOUCH", "ON")
+
     def __enter__(self):
         return self
 
@@ -194,6 +199,8 @@ class Connection:
     def failure_for(self, error: str) -> Failure:
         if error.startswith("LOADING"):
             return NoAnswer(error.removeprefix("LOADING "))
+        if error.startswith("BUSY "):
+            return Failure(f"{self.address} is held up by a long script ({error.rstrip('.')})")
         if error.startswith("NOAUTH"):
             return LoginRefused(f"{self.address} needs a password: set REDISCLI_AUTH, or give --password")
         if error.startswith("WRONGPASS"):

@@ -4,6 +4,7 @@ from typing import Any
 
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
+from resp_kv.cli.key_text import key_text
 from resp_kv.cli.output import escape, print_table, say
 
 ROWS_SHOWN = 5
@@ -23,7 +24,8 @@ def ask_hot_keys(at: str, password: str) -> dict[str, Any]:
 
 def as_text(value: Any) -> Any:
     if isinstance(value, dict):
-        return {name.decode().replace("-", "_"): as_text(each) for name, each in value.items()}
+        return {name.decode().replace("-", "_"): key_text(each) if name == b"key" else as_text(each)
+                for name, each in value.items()}
     if isinstance(value, list):
         return [as_text(each) for each in value]
     return escape(value) if isinstance(value, bytes) else value
@@ -36,6 +38,8 @@ def show_hot_keys(hot: dict[str, Any]) -> None:
         return
     rows = [(shortened(row["key"]), *cells_of(row)) for row in hot["keys"]]
     print_table(("hot key", *FIGURES, "nodes"), rows, right=FIGURES)
+    if any(len(row["key"]) > KEY_LETTERS_MAX for row in hot["keys"]):
+        say("Long keys are cut. --json has them in full.")
     say()
     print_table((*FIGURES, "nodes"), map(cells_of, hot["partitions"]), right=FIGURES)
     if hot["missing"]:

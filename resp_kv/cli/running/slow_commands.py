@@ -1,6 +1,7 @@
 """The recent slow commands of all nodes, for `resp-kv doctor`.
 
 They are no findings, and leave the exit code alone: among distant data centres every write may be one.
+The commands of our own tools and of the console are left out.
 """
 
 from collections.abc import Iterator
@@ -8,7 +9,9 @@ from typing import Any
 
 from resp_kv.cli.asking import NoAnswer
 from resp_kv.cli.failure import Failure
+from resp_kv.cli.key_text import key_text
 from resp_kv.cli.output import escape
+from resp_kv.config.sentinel import TOOL_NAME
 
 RECENT_S = 3600
 ENTRIES_MAX = 10_000               # of each node
@@ -21,15 +24,17 @@ def slow_commands_of(node: Any, now_s: int) -> list[Entry] | None:
     """Return the recent entries of a Connection's node, or None if the user may not see them. `now_s` is that
     node's time. An older release has only SLOWLOG GET, and tells no causes. Raises NoAnswer."""
     explained = ask_log(node, "EXPLAIN")
+    entries: list[Entry]
     if explained is not None:
-        entries = [{name.decode(): as_text(value) for name, value in one.items()} for one in explained]
+        entries = [{name.decode(): key_text(value) if name == b"key" and value else as_text(value)
+                    for name, value in one.items()} for one in explained]
     elif (plain := ask_log(node, "GET")) is not None:
         entries = [dict(zip(("id", "time", "usec", "command", "client", "name"), as_text(one), strict=False))
                    for one in plain]
     else:
         return None
     return [{**entry, "at": node.address, "age_s": max(0, now_s - entry["time"])}
-            for entry in entries if now_s - entry["time"] <= RECENT_S]
+            for entry in entries if now_s - entry["time"] <= RECENT_S and entry["name"] != TOOL_NAME]
 
 
 def ask_log(node: Any, subcommand: str) -> Any:
@@ -62,8 +67,10 @@ def by_cause(nodes: list[dict[str, Any]]) -> list[Entry]:
 
 
 def lines_about_slow_commands(nodes: list[dict[str, Any]]) -> Iterator[str]:
+    left_out = 0
     for line, entry in enumerate(by_cause(nodes)):
         if line >= LINES_MAX and entry.get("cause") != "execution":        # the others may have waited for it
+            left_out += entry["count"]
             continue
         count, cause = entry["count"], entry.get("waited-for")
         key = "" if entry.get("key") is None else f' "{entry["key"]}"'
@@ -72,5 +79,7 @@ def lines_about_slow_commands(nodes: list[dict[str, Any]]) -> Iterator[str]:
                      + (f"waited for {cause}" if cause else "took long")
                      + f". The slowest was {entry['command']}{key}{level}: {entry['usec'] // 1000} ms "
                      f"on {entry['at']}, {entry['age_s']} s ago")
+    if left_out:
+        yield f"slow: {left_out} more with other causes, which --json lists"
     if hidden := [node["address"] for node in nodes if node["slow_commands"] is None]:
         yield f"slow commands were not read on {', '.join(hidden)}: this user may not run SLOWLOG"

@@ -1,9 +1,11 @@
 """`resp-kv where KEY`: which nodes hold a key, and what each of them has of it."""
 
 import json
+import os
 from datetime import UTC, datetime
 
 from resp_kv.cli.asking import Connection
+from resp_kv.cli.key_text import key_in, key_text
 from resp_kv.cli.output import print_table, say
 
 COLUMNS = ("node", "dc", "state", "has")
@@ -12,14 +14,30 @@ COLUMNS = ("node", "dc", "state", "has")
 def where(key, db, at, password, as_json):
     """Raises Failure."""
     with Connection(at, password) as node:
+        node.spare_keys()
         if db:
             node.ask("SELECT", db)
-        found = node.ask("KV.WHERE", key)
+        name, found = find(node, os.fsencode(key))
     if as_json:
-        print(json.dumps(found))
+        print(json.dumps(found | {"database": db, "key": key_text(name)}))
         return
-    say(f"slot {found['slot']}, partition {found['partition']}")
+    say(f'"{key_text(name)}" in database {db}: slot {found["slot"]}, partition {found["partition"]}')
     show(found["replicas"], found["coordinator"])
+    if all(replica.get("siblings") == 0 for replica in found["replicas"]):
+        flush = f" It was last flushed at {time_text(found['flushed'])}." if found.get("flushed") else ""
+        say(f"Database {db} has no such key.{flush} To look in another database, add --db.")
+
+
+def find(node, text):
+    """Return the key that a text with escapes stands for, and its reply to KV.WHERE. If there is no such
+    key, but one that has those very backslashes, return that."""
+    places = [(key, node.ask("KV.WHERE", os.fsdecode(key))) for key in dict.fromkeys((key_in(text), text))]
+    return max(places, key=lambda place: max(map(presence, place[1]["replicas"])))
+
+
+def presence(replica):
+    """A sort key: nothing, then the remains of a key, then a value."""
+    return bool(replica.get("siblings")), replica.get("deleted") == "no"
 
 
 def show(replicas, coordinator):
@@ -35,7 +53,11 @@ def holding(replica):
         return f"no answer: {replica['reason']}"
     if not replica["siblings"]:
         return "nothing"
-    written = datetime.fromtimestamp(replica["time"] / 1000, UTC)
     what = "deleted" if replica["deleted"] == "yes" else "written"
+    expiry = ", now expired" if replica.get("expired") == "yes" else ""
     others = f", {replica['siblings']} siblings" if replica["siblings"] > 1 else ""
-    return f"{what} {written:%Y-%m-%d %H:%M:%S} UTC{others}"
+    return f"{what} {time_text(replica['time'])}{expiry}{others}"
+
+
+def time_text(unix_ms):
+    return f"{datetime.fromtimestamp(unix_ms / 1000, UTC):%Y-%m-%d %H:%M:%S} UTC"

@@ -53,8 +53,12 @@ class Server:
             self.members = Members(self.options)
             self.client = self.client_of(self.database or 0)
             self.client.ping()
-            if is_tls(url) and self.is_resp_kv:
-                self.members.learn_tls_ports()
+            if self.is_resp_kv:
+                if is_tls(url):
+                    self.members.learn_tls_ports()
+                self.members.options["redis_connect_func"] = log_in_as_tool
+                self.client.connection_pool.disconnect()
+                self.client = self.client_of(self.database or 0)
         except (RedisError, OSError, ValueError, TypeError) as error:
             is_refused = isinstance(error, AuthenticationError) and "password" in options
             raise Failure(f"cannot reach {self.name}: {cause_of(error, self.options)}"
@@ -215,14 +219,24 @@ def tls_checks(url: str) -> dict[str, Any]:
     return {option: [ssl.VERIFY_X509_STRICT]} if is_tls(url) and is_known else {}
 
 
-def ask_for_share(connection: Connection) -> None:
-    """Log in as a tool and read the map of slots, after which resp-kv shows the node's share at any port,
-    whatever `cluster-scan` says. HELLO needs no right. With a library name of its own, the nodes keep its map
-    apart from those of redis-py clients on this host."""
+def log_in_as_tool(connection: Connection) -> None:
+    """Its commands then stay out of the slow ones in `doctor` and the console, and its reads count neither
+    as a use of a key nor for a cache's hit ratio. HELLO needs no right."""
     link: Any = connection
     link.on_connect()
     link.send_command("HELLO", link.protocol, "SETNAME", TOOL_NAME)
     link.read_response()
+    link.send_command("CLIENT", "NO-TOUCH", "ON")
+    with suppress(ResponseError):          # its user may lack the right
+        link.read_response()
+
+
+def ask_for_share(connection: Connection) -> None:
+    """Log in as a tool and read the map of slots, after which resp-kv shows the node's share at any port,
+    whatever `cluster-scan` says. With a library name of its own, the nodes keep its map apart from those of
+    redis-py clients on this host."""
+    link: Any = connection
+    log_in_as_tool(link)
     link.send_command("CLIENT", "SETINFO", "LIB-NAME", "resp-kv")
     with suppress(ResponseError):          # its user may lack the right
         link.read_response()

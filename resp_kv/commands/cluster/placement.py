@@ -9,11 +9,13 @@
 A node without a cluster answers as the only member, with one partition of all slots.
 """
 
-from functools import partial
+from functools import partial, reduce
 
+from cluster.atomic.marking import first_name_of
+from cluster.placement.databases import is_whole
 from cluster.placement.keys import stored_key
 from cluster.placement.partitions import slots_of
-from cluster.versions.state import winner
+from cluster.versions.state import merge, winner
 from resp_kv.commands.cluster.servers import address_of, dot_words, lines, time_of
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import SyntaxFault
@@ -81,11 +83,35 @@ def where(client, args):
     copies, members = client.keyspace.copies(args[1]), lines(client)
     stored, cluster = stored_key(client.keyspace.database, args[1]), client.node.cluster
     slot = int.from_bytes(stored[:2], "big")
+    flush_hlc = last_flush_hlc(client)
+    no_delete_hlc = max(flush_hlc, placeholder_hlc(client, stored, copies, flush_hlc))
     return {
         "slot": slot, "partition": 0 if cluster is None else cluster.partition_of(slot),
         "coordinator": coordinator_of(client, stored, members),
-        "replicas": [described(members[copy.member]) | version_of(client, copy) for copy in copies],
-    }
+        "replicas": [described(members[copy.member]) | version_of(client, copy, no_delete_hlc)
+                     for copy in copies],
+    } | ({"flushed": time_of(flush_hlc)} if flush_hlc else {})
+
+
+def last_flush_hlc(client):
+    """Return the timestamp of the database's last flush on a cluster, or 0. Replicas answer with a tombstone
+    of that time for every key that they lack."""
+    cluster = client.node.cluster
+    sweeps = () if cluster is None else cluster.coordinator.replica.sweeps()
+    return next((hlc for database, hlc, _ in sweeps if database == client.keyspace.database), 0)
+
+
+def placeholder_hlc(client, stored, copies, flush_hlc):
+    """Return the timestamp of the tombstone that a transaction across slots has left of a missing key, or 0
+    (cluster/atomic/marking.pyx). Its alias is read from a quorum, so all replicas must have answered."""
+    if client.node.cluster is None or is_whole(client.keyspace.database) or any(
+            copy.state is None for copy in copies):
+        return 0
+    newest = winner(reduce(merge, [copy.state for copy in copies]))
+    if newest is None or not newest.tombstone or newest.hlc <= flush_hlc:
+        return 0
+    hlc, actor, _ = first_name_of(client.keyspace.view, stored, (newest.hlc, newest.actor, newest.annotation))
+    return newest.hlc if not actor or hlc <= flush_hlc else 0
 
 
 def coordinator_of(client, stored, members):
@@ -98,17 +124,19 @@ def coordinator_of(client, stored, members):
     return members[member].id if member >= 0 else None
 
 
-def version_of(client, copy):
-    """What a replica said of its newest version, or why it did not."""
+def version_of(client, copy, no_delete_hlc):
+    """What a replica said of its newest version, or why it did not. A tombstone up to `no_delete_hlc` does
+    not show that the key has ever existed."""
     if copy.state is None:
         return {"answered": "no", "reason": str(copy.reason)}
     newest = winner(copy.state)
-    if newest is None:
+    if newest is None or (newest.tombstone and newest.hlc <= no_delete_hlc):
         return {"answered": "yes", "siblings": 0}
     is_deleted = newest.tombstone and (copy.state.head is not None or newest.lane or not newest.is_marker)
     return {"answered": "yes", "siblings": len(copy.state.siblings),
             "dot": dot_words(client, newest.hlc, newest.actor), "time": time_of(newest.hlc),
-            "deleted": "yes" if is_deleted else "no"}
+            "deleted": "yes" if is_deleted else "no",
+            "expired": "no" if is_deleted or newest.live(client.node.now_ms) else "yes"}
 
 
 @placement_command(

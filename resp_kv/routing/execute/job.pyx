@@ -9,7 +9,7 @@ from contextlib import nullcontext
 from cluster.bus.wire cimport RESP3, STRICT
 from cluster.placement.keys cimport PREFIX_BYTES, stored_key
 from cluster.storage.shared cimport Lookups, Shared
-from libc.stdint cimport int64_t, uint64_t
+from libc.stdint cimport int64_t
 from posix.strings cimport strcasecmp
 from resp_kv.commands.hot_keys.counter cimport KeyCounter
 from resp_kv.commands.messages.report cimport begin_report

@@ -16,7 +16,7 @@ from resp_kv.cli.transfer.follow.target.keys import RECORD
 from resp_kv.cli.transfer.follow.target.scripts import Script
 from resp_kv.cli.transfer.large.retries import is_transient
 from resp_kv.cli.transfer.pipeline import Command, Pipeline
-from resp_kv.cli.transfer.servers import Address, Server, fields, is_whole
+from resp_kv.cli.transfer.servers import Address, Server, fields, is_whole, log_in_as_tool
 
 T = TypeVar("T")
 
@@ -143,7 +143,7 @@ def other_nodes(server: Server) -> list[Address]:
 
 def use_quorums(connection: Any) -> None:
     """Log in, and choose levels at which scripts are serializable, whatever the node's defaults are."""
-    connection.on_connect()
+    log_in_as_tool(connection)
     try:
         connection.send_command("KV.CONSISTENCY")
         level = fields(connection.read_response())[b"WRITE"].upper()

@@ -162,9 +162,13 @@ class Standings(WriteCounter):  # type: ignore[misc]
 
     # -- reports ------------------------------------------------------------------------------
 
-    def publish(self) -> None:
+    def unusable(self) -> int:
+        """Return the partitions that this node is refilling, or all of them on a failed disk."""
         failed = self.inquiries.holdings.all if self.disk_judge.cause else 0
-        own = Report(self.reviews.missed | self.inquiries.refilling() | failed, self.slowness.slow)
+        return self.inquiries.refilling() | failed
+
+    def publish(self) -> None:
+        own = Report(self.reviews.missed | self.unusable(), self.slowness.slow)
         if own != self.own:
             self.own = own
             for member in sorted(self.living):

@@ -48,7 +48,8 @@ def serve(arguments: list[str]) -> None:
     count = processes.wanted(config)
     if is_new:
         _allow_founding(config, count)
-    run = partial(processes.run, count=count) if count > 1 else partial(_server(), piped=piped, place=place)
+    run = partial(processes.run, count=count) if count > 1 else partial(
+        _server(), piped=piped, place=place, check_health=_health_check(config))
     notes = config.notes + (config.warnings(count) if place is None else [])     # once for all processes
     if is_trial:
         return _try_files(config, count, notes)
@@ -116,6 +117,15 @@ def _pipe_again(settings):
         raise Failure("the configuration on standard input is too long for a restart: put it into a file")
     os.close(writer)
     os.dup2(reader, 0)
+
+
+def _health_check(config):
+    """Only a node with a console spends memory on the code of `status`."""
+    if not config.get("console-port"):
+        return None
+    from resp_kv.cli.running.console_health import check_health
+
+    return check_health
 
 
 def _server():

@@ -200,8 +200,11 @@ class LiveView(ClusterView):
 
     def behind(self):
         standings = self.cluster_node.standings
-        return {member: partitions for member, partitions in standings.demoted.items()
-                if not standings.slow >> member & 1}
+        behind = {member: partitions for member, partitions in standings.demoted.items()
+                  if not standings.slow >> member & 1}
+        if standings.reviews.is_away:      # it ranks itself last as a precaution, but still has its copies
+            behind[standings.roster.me] = standings.unusable()
+        return behind
 
     def disk_hang(self, member):
         return self.cluster_node.standings.disk_judge.stall_of(member)

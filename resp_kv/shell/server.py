@@ -29,7 +29,7 @@ from engine.errors import DamagedFile, EngineError
 from resp_kv import __version__, commands
 from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.index import CommandIndex
-from resp_kv.config.addresses import cluster_client_port, plain_address, speaks_tls
+from resp_kv.config.addresses import client_port, cluster_client_port, plain_address, speaks_tls
 from resp_kv.documents import libraries as json_libraries
 from resp_kv.errors import CommandError
 from resp_kv.eviction.alone import LocalEviction
@@ -101,13 +101,13 @@ CLIENTS_AT = {"cluster-client-port": "cluster clients", "sentinel-read-port": "r
 FRUGAL_LIMIT_BYTES = 1 << 30   # with more, threads are better off with heaps of their own
 
 
-def run(config, piped=None, place=None):
+def run(config, piped=None, place=None, check_health=None):
     """Serve until a signal or SHUTDOWN. Returns the exit status; CannotStart says why it is none.
     `piped`: the text of the configuration, if it came on standard input. `place`: that of one of several
-    `processes` (processes/start.py)."""
+    `processes` (processes/start.py). `check_health` is for the console (console/health.py)."""
     gc.set_threshold(*GARBAGE_COLLECTION)
     sys.setswitchinterval(SWITCH_INTERVAL_S)
-    server = Server(config, piped, place)
+    server = Server(config, piped, place, check_health)
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
         status = runner.run(server.serve())
     if status != RESTART:
@@ -119,8 +119,9 @@ def run(config, piped=None, place=None):
 class Server:
     """Holds the parts of a running node together; each part knows only what it needs."""
 
-    def __init__(self, config, piped, place):
+    def __init__(self, config, piped, place, check_health):
         self.config, self.piped, self.place = config, piped, place
+        self.check_health = check_health
         self.processes = self.sentinel_directory = None        # its ProcessGroup, and a Directory
         self.system_limits = SystemLimits()
         config.use_system_limit(self.system_limits.read())
@@ -454,13 +455,18 @@ class Server:
         if not port:
             return
         from resp_kv.shell.console.console import Console  # aiohttp takes a moment to load
+        from resp_kv.shell.console.health import Health
         from resp_kv.shell.console.history import LoadHistory
 
         history = LoadHistory(self.node)
         self.start(history.record_forever())
-        self.console = Console(lambda sock: self.driver.admit(sock, ""), self.member_addresses,
-                               host.may_enter, self.tls.for_client_ports,
-                               [self.config.get("cluster-announce-hostname")], history)
+
+        def admit(sock):
+            self.driver.admit(sock, "")
+
+        self.console = Console(admit, self.member_addresses, host.may_enter, self.tls.for_client_ports,
+                               [self.config.get("cluster-announce-hostname")], history,
+                               Health(self.check_health, admit, self.own_address))
         for address in self.config.get("console-bind"):
             sock = bound(address, port, "console-port")
             if sock is not None:
@@ -478,6 +484,13 @@ class Server:
         """As KV.NODES shows them: a member that has moved is where gossip says."""
         lines = self.node.cluster.lines() if self.node.cluster is not None else ()
         return {address_of(line) for line in lines if line.state != GONE}
+
+    def own_address(self):
+        """As the other members know it, or else as a tool on this machine would name it."""
+        if self.node.cluster is None:
+            host = next(iter(self.config.get("bind")), "127.0.0.1")
+            return written((plain_address(host), client_port(self.config.get)))
+        return next(address_of(line) for line in self.node.cluster.lines() if line.is_myself)
 
     def why_not_ready(self):
         """For /readyz. A node that copies data serves its clients all the same."""

@@ -10,11 +10,13 @@ from tests.e2e.conftest import PATIENT, long_cases
 from tests.e2e.server import Node, eventually
 from tests.e2e.test_console import Page
 from tests.e2e.two_servers import free_port
+from tests.resp_kv.cli.test_key_text import TEXTS
 
 MARKUP = "<img src=x>"
 BINARY = b"\xff\0start" + random.Random(1).randbytes(2_000_000)
 RECEIVED_MAX = """() => Math.max(...performance.getEntriesByType("resource")
   .filter(({ name }) => name.endsWith("/ask")).map((entry) => entry.decodedBodySize))"""
+KEY_TEXTS = """async (keys) => JSON.parse(keys).map((await import("./key_text.js")).keyText)"""
 
 
 @pytest.fixture(scope="module", params=[*long_cases("no"), "yes"], ids=["single", "member"])
@@ -87,6 +89,28 @@ def test_a_key_shows_its_ttl(served, tab, words):
     assert "TTL: none" in look_up(tab, key)
     client.expire(key, 9999)
     assert re.search(r"TTL: 9,\d\d\d s \(2 h\)", look_up(tab, key))
+
+
+def test_a_key_is_found_by_the_text_that_the_page_and_the_tools_print(served, tab):
+    texts = tab.evaluate(KEY_TEXTS, json.dumps([key.decode(errors="surrogateescape") for key in TEXTS]))
+    assert texts == list(TEXTS.values())
+    for number, key in enumerate(TEXTS):
+        served[0].set(key, f"value {number}.")
+    for number, text in enumerate(texts):
+        assert f"value {number}." in look_up(tab, text)
+    assert look_up(tab, r"App\notes").count("value") == 1
+
+
+def test_a_key_without_a_value_is_not_shown_like_one(served, tab):
+    client = served[0]
+    client.flushdb()
+    client.mset({"gone": 1, "text": "(deleted)"})
+    client.delete("gone")
+    for key, has_card in ("never", False), ("gone", True):
+        text = look_up(tab, key)
+        assert "There is no such key in database 1" in text and ("Deleted" in text) == has_card
+        assert not tab.locator("pre").count()
+    assert "no such key" not in look_up(tab, "text") and tab.locator("pre").inner_text() == "(deleted)"
 
 
 def test_a_large_version_is_kept_whole(served, tab):

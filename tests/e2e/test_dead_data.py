@@ -52,8 +52,9 @@ def test_one_node_frees_what_is_dead_and_keeps_the_rest(make_node):
     assert reclaim(node)["dead_data"]["bytes"] == 0
     client.delete(*keys[:160])
     eventually(lambda: client.info("engine")["dead_bytes"] == pytest.approx(0.8 * MB, rel=0.25))
-    _, said = run("status", "--at", at(node))
-    assert f"KB can go now: resp-kv reclaim --at {at(node)}" in said, said
+    code, said = run("status", "--at", at(node))
+    assert code == 0 and "dead data" not in said, said
+    assert json.loads(run("status", "--json", "--at", at(node))[1])["dead_data"]["reclaimable_bytes"] > MB / 2
 
     kept = client.mget(keys)
     result = reclaim(node)

@@ -6,7 +6,7 @@ Nodes name Redis commands in their sentences, which suits redis-cli; here these 
 
 import re
 import shlex
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from contextlib import suppress
 from functools import lru_cache
 from types import MappingProxyType
@@ -24,6 +24,8 @@ LOST_MAJORITY = "are on dead members"                   # in the reason of a ref
 REPLACEMENT = "docs/operate.md#replace-a-dead-machine"
 LISTED_NODE = "or id that KV.NODES shows"
 
+Connect = Callable[[str, str, float], Connection]       # with an address, a password and a time-out
+
 
 class Adviser(NamedTuple):
     """`at` is a node that answers, and `topology` its reply to KV.TOPOLOGY STATUS."""
@@ -31,6 +33,7 @@ class Adviser(NamedTuple):
     at: str = ""
     password: str = ""
     topology: Mapping[str, Any] = MappingProxyType({})
+    connect: Connect = Connection
 
     def command(self, words: str) -> str:
         return f"resp-kv {words} --at {shlex.quote(self.at)}" if self.at else f"resp-kv {words}"
@@ -49,7 +52,9 @@ class Adviser(NamedTuple):
         way that loses nothing comes first. There is none while the topology cannot change."""
         if self.has_lost_majority():
             return [f"{fact}."]
-        refusal = refusal_of_removal(self.at, self.password, address, self.topology.get("epoch"))
+        states = [member.get("state") for member in self.topology.get("members", ())]
+        situation = self.topology.get("epoch"), *states
+        refusal = refusal_of_removal(self.connect, self.at, self.password, address, situation)
         if not refusal:
             return [self.reworded(f"{fact}. If it is gone for good, replace it ({REPLACEMENT}), or let the "
                                   f"others rebuild its replicas: KV.REMOVE {address}")]
@@ -107,7 +112,7 @@ class Adviser(NamedTuple):
         if not self.has_lost_majority():
             return
         folder = "DIR"
-        with suppress(Failure), Connection(self.at, self.password, ASK_S) as node:
+        with suppress(Failure), self.connect(self.at, self.password, ASK_S) as node:
             folder = node.ask("CONFIG", "GET", "dir")["dir"]
         dead = " ".join(f"--dead {shlex.quote(member['address'])}" for member in self.topology["members"]
                         if member["state"] != "up" and member["votes"] == "yes")
@@ -127,11 +132,11 @@ NO_NODE = Adviser()
 
 
 @lru_cache(maxsize=1000)
-def refusal_of_removal(at: str, password: str, address: str, epoch: int | None) -> str:
-    """Return why a removal needs FORCE, or "". A plan takes the node some time, so `status --watch` asks once
-    in each epoch."""
+def refusal_of_removal(connect: Connect, at: str, password: str, address: str, situation: Hashable) -> str:
+    """Return why a removal needs FORCE, or "". A plan takes the node some time, so `status --watch` and the
+    console ask again only in a new epoch, or when a member's state has changed."""
     try:
-        with Connection(at, password, ASK_S) as node:
+        with connect(at, password, ASK_S) as node:
             node.ask("KV.TOPOLOGY", "PLAN", "REMOVE", address)
     except Failure as failure:
         return str(failure) if CHANGE.search(str(failure)) else ""

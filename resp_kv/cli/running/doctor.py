@@ -19,13 +19,12 @@ from resp_kv.cli.running.advice import NO_NODE
 from resp_kv.cli.running.conditions import for_spread_databases
 from resp_kv.cli.running.damage import advice_about_damage
 from resp_kv.cli.running.equivalence import meaning_of_setting
-from resp_kv.cli.running.imports import stopped_imports
 from resp_kv.cli.running.layouts import for_layout
 from resp_kv.cli.running.mixed_use import of_mixed_use
 from resp_kv.cli.running.one_redis import SETTINGS, of_whole_databases, whole_databases
 from resp_kv.cli.running.placement import for_one_machine, for_partitions, of_placement
 from resp_kv.cli.running.slow_commands import by_cause, lines_about_slow_commands, slow_commands_of
-from resp_kv.cli.running.status import ASK_S, ATTENTION, complaints, look
+from resp_kv.cli.running.status import ASK_S, ATTENTION, look, verdict
 from resp_kv.cli.running.unused_directives import advice_about_directives
 from resp_kv.cli.running.upgrade import next_step
 from resp_kv.cli.running.users import of_users
@@ -46,8 +45,7 @@ def doctor(at, password, as_json):
     try:
         sight = look(at, password)
         sync_times = syncs.sync_times(sight.told)
-        findings += complaints(sight)
-        findings += stopped_imports(at, password) if sight.serves else ()
+        findings += verdict(sight)
         findings += of_old_dumps(sight.told)
         recommendations += advice_about_directives(sight.told)
         for address, info in sight.told.items():

@@ -1,7 +1,7 @@
 """Imports with --follow that have stopped before their switch, as `status` and `doctor` report them."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import count
 from typing import Any
@@ -9,23 +9,36 @@ from typing import Any
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import shell_word
-from resp_kv.cli.transfer.follow.record_key import HELD_DEADLINES, RECORD
+from resp_kv.cli.running.advice import Adviser
+from resp_kv.import_record import HELD_DEADLINES, RECORD
 
 ASK_S = 5.0
 FIELDS = ("owner", "until", "state", "stopped", "failed")
 
 
-def stopped_imports(at: str, password: str) -> Iterator[str]:
+def stopped_imports(adviser: Adviser, infos: Iterable[Mapping[str, str]]) -> Iterator[str]:
     """Yield a sentence for each. The search ends at the first error, as behind the last database."""
-    with suppress(Failure), Connection(at, password, ASK_S) as node:
-        for database in count():
-            owner, until_ms, state, *stopped_by = read_record(node, database, password)
+    databases = databases_in(infos)
+    if not databases:
+        return
+    with suppress(Failure), adviser.connect(adviser.at, adviser.password, ASK_S) as node:
+        for database in databases:
+            owner, until_ms, state, *stopped_by = read_record(node, database, adviser)
             with suppress(TypeError, ValueError, KeyError):
                 if owner and (owner in stopped_by or int(until_ms) < 1000 * int(node.ask("TIME")[0])):
-                    yield sentence(json.loads(state), at, database)
+                    yield sentence(json.loads(state), adviser.at, database)
 
 
-def read_record(node: Connection, database: int, password: str) -> Any:
+def databases_in(infos: Iterable[Mapping[str, str]]) -> Iterable[int]:
+    """Return those in which a node may have a record. Nodes before 0.7.0 do not say."""
+    named = [info.get("import_databases") for info in infos]
+    if None in named:
+        return count()
+    return sorted({int(number) for numbers in filter(None, named) for number in numbers.split()})
+
+
+def read_record(node: Connection, database: int, adviser: Adviser) -> Any:
+    node.spare_keys()
     if database:
         node.ask("SELECT", database)
     try:
@@ -33,7 +46,8 @@ def read_record(node: Connection, database: int, password: str) -> Any:
     except Failure as failure:
         if not str(failure).startswith("MOVED "):
             raise
-        with Connection(str(failure).split()[-1], password, ASK_S) as owner:
+        with adviser.connect(str(failure).split()[-1], adviser.password, ASK_S) as owner:
+            owner.spare_keys()
             if database:
                 owner.ask("SELECT", database)
             return owner.ask("HMGET", RECORD.decode(), *FIELDS)

@@ -7,6 +7,8 @@ what to do. Exit code 0: nothing does; 2: something; 1: nobody answers.
 import json
 import time
 from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
@@ -29,7 +31,8 @@ from resp_kv.printable import size
 ASK_S = 5.0
 WATCH_S = 1.0
 ATTENTION = 2
-SECTIONS = ("server", "clients", "memory", "stats", "cluster", "engine", "loop", "resp_kv")
+SECTIONS = ("server", "clients", "memory", "stats", "cluster", "engine", "loop", "resp_kv", "imports")
+MEMBERS_AT_ONCE = 8
 DISK_FULL = 0.9
 COLUMNS = ("node", "dc", "state", "up", "commands/s", "clients", "memory", "disk", "version")
 
@@ -81,7 +84,7 @@ def status(at, password, as_json, watch):
     """The exit code. Raises Failure."""
     while True:
         sight = look(at, password)
-        wants = [*complaints(sight), *(stopped_imports(at, password) if sight.serves else ())]
+        wants = verdict(sight)
         if as_json:
             print(json.dumps({"healthy": not wants, "attention": wants,
                               "nodes": [row_of(sight, address) for address in sight.members],
@@ -101,15 +104,16 @@ def status(at, password, as_json, watch):
 
 # -- asking ---------------------------------------------------------------------------------------
 
-def look(at, password, sections=SECTIONS):
-    """A Sight, with these sections of INFO. Raises Failure when `at` does not answer, MissingRight, or
-    Unsupported."""
-    with Connection(at, password, ASK_S) as node:
+def look(at, password, sections=SECTIONS, connect=None):
+    """A Sight, with these sections of INFO. `connect` takes the place of Connection. Raises Failure when `at`
+    does not answer, MissingRight, or Unsupported."""
+    adviser = Adviser(at, password, connect=connect or Connection)
+    with adviser.connect(at, password, ASK_S) as node:
         own = info_of(node, *sections)
         if "redis_version" in own and "resp_kv_version" not in own:
             raise not_ours(at)
         if not is_member(own):
-            return Sight({at: {}}, {at: own}, adviser=Adviser(at, password))
+            return Sight({at: {}}, {at: own}, adviser=adviser)
         serves = own["cluster_state"] == "ok" if "cluster_standalone" in own else (
             "cluster_state:ok" in node.ask("CLUSTER", "INFO"))
         try:
@@ -117,28 +121,40 @@ def look(at, password, sections=SECTIONS):
         except (Unsupported, Rejected, NoAnswer):
             raise
         except Failure as failure:
-            return Sight({at: {}}, {at: own}, False, unformed=str(failure), adviser=Adviser(at, password))
+            return Sight({at: {}}, {at: own}, False, unformed=str(failure), adviser=adviser)
     members = {member["address"]: member for member in sorted(topology["members"], key=by_address)}
     told, hints, hidden_hints = {}, [], {}
     failures = {address: Failure(about_disk(address, member["disk-fault"]))
                 for address, member in members.items() if member.get("disk-fault")}
-    for address in [address for address in members if address not in failures]:
-        try:
-            with Connection(address, password, ASK_S) as node:
-                told[address] = info_of(node, *sections)
-                try:
-                    hints += [(address, row) for row in node.ask("KV.HINTS") if row["count"]]
-                except MissingRight as failure:
-                    hidden_hints[address] = failure
-        except Failure as failure:
-            failures[address] = failure
-    adviser = Adviser(at, password, topology)
+    asked = [address for address in members if address not in failures]
+    with ThreadPoolExecutor(MEMBERS_AT_ONCE) as threads:           # so that silent ones time out together
+        answers = list(threads.map(partial(ask_member, adviser, sections), asked))
+    for address, (info, rows, error) in zip(asked, answers):
+        if info is not None:
+            told[address] = info
+        hints += [(address, row) for row in rows if row["count"]]
+        if info is not None and isinstance(error, MissingRight):
+            hidden_hints[address] = error
+        elif error:
+            failures[address] = error
+    adviser = adviser._replace(topology=topology)
     problems = [*adviser.for_missing_copies(), *topology.get("misplaced", [])]
     if not any(member.get("refusal") for member in members.values()):
         problems += topology.get("refused", [])
     return Sight(members, told, serves, topology["moving"] + topology["waiting"], hints,
                  topology.get("single-copy", 0), problems=problems, adviser=adviser, failures=failures,
                  hidden_hints=hidden_hints, has_halted=bool(own.get("broken_invariant")))
+
+
+def ask_member(adviser, sections, address):
+    """Return a member's INFO or None, its rows of KV.HINTS, and the Failure that ended the questions."""
+    info = None
+    try:
+        with adviser.connect(address, adviser.password, ASK_S) as node:
+            info = info_of(node, *sections)
+            return info, node.ask("KV.HINTS"), None
+    except Failure as failure:
+        return info, [], failure
 
 
 def is_member(info):
@@ -163,6 +179,13 @@ def info_of(node, *sections):
 
 
 # -- the verdict ----------------------------------------------------------------------------------
+
+def verdict(sight):
+    """Return all that wants a look, which is nothing for a healthy node or cluster. `status`, `doctor`, `top`
+    and the console all go by this."""
+    imports = stopped_imports(sight.adviser, sight.told.values()) if sight.serves else ()
+    return [*complaints(sight), *imports]
+
 
 def complaints(sight):
     """What wants a look, a sentence each, the worst first."""
@@ -276,8 +299,9 @@ def show(sight, wants, clear):
     if version := version_of(sight.told):
         step = next_step(sight.told, sight.adviser)
         say(f"cluster version {version}{': ' * bool(step)}{escape(step)}")
-    for line in lines_about(dead_data_in(sight.told), sight.adviser.command("reclaim")):
-        say(escape(line))
+    if wants:
+        for line in lines_about(dead_data_in(sight.told), sight.adviser.command("reclaim")):
+            say(escape(line))
     if sight.hidden_hints:
         say("hints were not checked, since this user may not run KV.HINTS")
     for advice in advice_about_directives(sight.told):

@@ -7,9 +7,9 @@ import json
 import time
 from typing import NamedTuple
 
-from resp_kv.cli.output import print_table
+from resp_kv.cli.output import print_table, say
 from resp_kv.cli.running.hot_keys import ask_hot_keys, show_hot_keys
-from resp_kv.cli.running.status import SECTIONS, complaints, look, row_of, show
+from resp_kv.cli.running.status import SECTIONS, look, row_of, show, verdict
 
 EVERY_S = 1.0
 COMMANDS_SHOWN = 15
@@ -43,8 +43,10 @@ def top(at, password, as_json):
             nodes = [row_of(sight, address) for address in sight.members]
             print(json.dumps({"nodes": nodes, "commands": busy, "hot": hot}))
             return
-        show(sight, list(complaints(sight)), clear=True)
+        show(sight, verdict(sight), clear=True)
         show_commands(busy[:COMMANDS_SHOWN])
+        if len(busy) > COMMANDS_SHOWN:
+            say(f"These are the {COMMANDS_SHOWN} most expensive of {len(busy)} commands. --json lists all.")
         show_hot_keys(hot)
 
 

@@ -15,14 +15,15 @@ SECTIONS = {
         info_sections.stats, info_sections.replication, info_sections.cpu, info_sections.hotkeys,
         info_sections.modules, info_sections.commandstats, info_sections.errorstats,
         info_sections.latencystats, info_sections.cluster, info_sections.keyspace, info_sections.engine,
-        info_sections.loop, info_sections.resp_kv,
+        info_sections.loop, info_sections.resp_kv, info_sections.imports,
     )
 }
 COUNT_POLL_MS, COUNT_POLLS_MAX = 5, 200       # INFO waits a second at most for the keys to be counted
 TITLES = {"cpu": "CPU", "resp_kv": "Resp_kv"}
 ONLY_ON_REQUEST = ("commandstats", "latencystats", "engine", "loop", "resp_kv")
-DEFAULT = frozenset(SECTIONS) - frozenset(ONLY_ON_REQUEST)
-GROUPS = {"default": DEFAULT, "all": frozenset(SECTIONS), "everything": frozenset(SECTIONS)}
+ALL = frozenset(SECTIONS) - {"imports"}       # that one reads keys, so it has to be named
+DEFAULT = ALL - frozenset(ONLY_ON_REQUEST)
+GROUPS = {"default": DEFAULT, "all": ALL, "everything": ALL}
 # Clients split a value at these characters, so they are escaped in paths and labels. Some sections use them
 # on purpose.
 RESERVED = ",="

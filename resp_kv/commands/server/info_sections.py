@@ -2,7 +2,7 @@
 
 Names and order are Redis 7.4's, so that exporters and dashboards work unchanged. A field whose
 subject does not exist here (replicas, scripts, forks) is shown at rest. What only
-resp-kv has stands in the sections Engine, Loop and Resp_kv.
+resp-kv has stands in the sections Engine, Loop, Resp_kv and Imports.
 """
 
 import functools
@@ -11,6 +11,7 @@ import platform
 import resource
 import sys
 
+from cluster.errors import NeedsDisk, StoreError
 from cluster.standing.centres import centres_of
 from resp_kv import REDIS_VERSION
 from resp_kv.commands.cluster.cluster import cluster_state
@@ -20,6 +21,7 @@ from resp_kv.commands.server.introspection import every_row
 from resp_kv.commands.server.modules import JSON_MODULE
 from resp_kv.commands.server.server import last_save_s
 from resp_kv.config.addresses import client_port
+from resp_kv.import_record import RECORD
 from resp_kv.resp.pool import count_spare_bytes
 
 HUMAN_UNITS = ((1 << 40, "T"), (1 << 30, "G"), (1 << 20, "M"), (1 << 10, "K"))
@@ -414,6 +416,20 @@ def eviction(node):
             ("eviction_policy", config.get("eviction-policy") if config.eviction_bytes else "noeviction"),
             ("eviction_disk_bytes", config.eviction_bytes), ("evicted_bytes", node.stats.evicted_bytes),
             *node.host.eviction_stats().items()]
+
+
+def imports(node):
+    """Tells `status` where to look, so that it need not read a key in every database."""
+    numbers = [str(db) for db, keyspace in enumerate(node.keyspaces) if may_have_import(keyspace)]
+    return [("import_databases", " ".join(numbers))]
+
+
+def may_have_import(keyspace):
+    """INFO does not wait for the disk."""
+    try:
+        return keyspace.exists(RECORD)
+    except (NeedsDisk, StoreError):
+        return True
 
 
 def first_expiry(node):

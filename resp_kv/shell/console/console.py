@@ -3,6 +3,7 @@
     POST /ask {"node": address or "", "commands": [[word, ...], ...], "shortened": false}
     POST /ask-all {"commands": ...}     the same for all members at once
     POST /keep    resolves a conflict (resolving.py)
+    GET /health   the verdict of `resp-kv status` (health.py)
     GET /load     the last five minutes (history.py), for users who may run INFO
 
 The page is a client like any other: the node opens a connection to itself for each question, with the name
@@ -49,10 +50,10 @@ LOG_IN = {"WWW-Authenticate": 'Basic realm="resp-kv", charset="UTF-8"'}
 class Console:
     """`admit(sock)` takes a client in; `members()` gives the addresses of other nodes; `may_enter(host)` says
     whether somebody from there may talk to the node at all; `tls()` gives the SSLContext for their ports, or
-    None; `history` is a LoadHistory."""
+    None; `history` is a LoadHistory, and `health` a Health."""
 
-    def __init__(self, admit, members, may_enter, tls, names=(), history=None):
-        self.history = history
+    def __init__(self, admit, members, may_enter, tls, names, history, health):
+        self.history, self.health = history, health
         # Read now, since another release may be installed while this one runs.
         self.files = {path: ((PAGE / name).read_bytes(), kind) for path, (name, kind) in FILES.items()}
         self.admit, self.members, self.may_enter, self.tls = admit, members, may_enter, tls
@@ -62,6 +63,7 @@ class Console:
         application.router.add_post("/ask-all", self.answer_for_all)
         application.router.add_post("/keep", self.resolve)
         application.router.add_get("/load", self.load)
+        application.router.add_get("/health", self.verdict)
         for path in FILES:
             application.router.add_get(path, self.file)
         log.addFilter(is_our_fault)
@@ -72,6 +74,7 @@ class Console:
         await web.SockSite(self.runner, sock).start()
 
     async def stop(self):
+        self.health.stop()
         await self.runner.cleanup()
 
     @web.middleware
@@ -94,7 +97,7 @@ class Console:
 
     async def file(self, request):
         """Who has to log in is asked at once."""
-        await self.asked("", login_of(request), [["PING"]])
+        await self.asked("", login_of(request), [])
         body, kind = self.files[request.path]
         return web.Response(body=body, content_type=kind, charset="utf-8")
 
@@ -103,6 +106,11 @@ class Console:
         if "error" in allowed:
             raise web.HTTPForbidden(text=printable(allowed["error"]) + "\n")
         return web.json_response(self.history.report(time.monotonic()))
+
+    async def verdict(self, request):
+        login = login_of(request)
+        await self.asked("", login, [])
+        return web.json_response(await self.health.report(login, self.members(), self.tls()))
 
     async def answer(self, request):
         node, commands, form = await question_of(
@@ -113,7 +121,7 @@ class Console:
         """A browser opens only six connections to a server, which a few silent members would use up."""
         commands = await question_of(request, commands_of, '{"commands": [["PING"]]}')
         login = login_of(request)
-        await self.asked("", login, [["PING"]])
+        await self.asked("", login, [])
         return web.json_response(await asyncio.gather(*(
             self.answers_or_failure(node, login, commands) for node in sorted(self.members()) or [""])))
 
@@ -140,7 +148,7 @@ class Console:
         except LoginNeeded:
             raise web.HTTPUnauthorized(headers=LOG_IN, text="log in with a user of the node\n") from None
         except (OSError, EOFError, TimeoutError, ValueError) as error:
-            text = printable(f"{node or 'the node'} does not answer: {error}")
+            text = printable(f"{node or 'the node'} does not answer: {str(error) or 'timed out'}")
             raise web.HTTPBadGateway(text=text + "\n") from None
         finally:
             if writer is not None:

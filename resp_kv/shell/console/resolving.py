@@ -35,7 +35,7 @@ class Choice:
 async def keep(choice: Choice, ask: Ask) -> Answer:
     """Write the chosen version again, with its expiry time. Return that write's answer, or an error."""
     select = [["SELECT", choice.database]] if choice.database else []
-    answers = await ask([*select, ["KV.VERSIONS", choice.key]])
+    _, *answers = await ask([["CLIENT", "NO-TOUCH", "ON"], *select, ["KV.VERSIONS", choice.key]])
     for answer in answers:
         if "error" in answer:
             return answer

@@ -10,6 +10,8 @@ import math
 from collections.abc import Callable
 from typing import Any
 
+from resp_kv.config.sentinel import TOOL_NAME
+
 ANSWER_S = 10.0
 BULK_BYTES_MAX = 16 << 20
 START_BYTES, SKIP_BYTES = 8 << 10, 64 << 10
@@ -46,7 +48,7 @@ class Form(enum.Enum):
 async def ask(reader, writer, login, commands, form=Form.BOUNDED):
     """The replies to [[word, ...], ...] over a new connection: {"value": ...} or {"error": ...} of each.
     `login`: (user, password) or None. Raises LoginNeeded, OSError, TimeoutError, EOFError."""
-    hello = ["HELLO", "3", *(("AUTH", *login) if login else ()), "SETNAME", "console"]
+    hello = ["HELLO", "3", *(("AUTH", *login) if login else ()), "SETNAME", TOOL_NAME]
     writer.write(encoded(hello))
     async with asyncio.timeout(ANSWER_S):
         answer = await reply(reader, form)

@@ -19,7 +19,6 @@ from resp_kv.cli.transfer.follow import rights
 from resp_kv.cli.transfer.follow.completing import complete_journal
 from resp_kv.cli.transfer.follow.errors import Resync, Unfit
 from resp_kv.cli.transfer.follow.follower import Follower
-from resp_kv.cli.transfer.follow.record_key import HELD_DEADLINES
 from resp_kv.cli.transfer.follow.replacing import Options, Replacement
 from resp_kv.cli.transfer.follow.requests import Requests
 from resp_kv.cli.transfer.follow.scope import Scope, home_database
@@ -34,6 +33,7 @@ from resp_kv.cli.transfer.follow.target.nodes import Nodes
 from resp_kv.cli.transfer.interrupts import Interrupted
 from resp_kv.cli.transfer.servers import Server, source_server
 from resp_kv.cli.transfer.urls import database_in
+from resp_kv.import_record import HELD_DEADLINES
 
 THREAD_TURN_S = 0.001            # with Python's 5 ms, the receiving threads would get too few turns
 ENDING = (Phase.SWITCHING, Phase.SWITCHED)

@@ -1,11 +1,15 @@
 // The page asks its node every second or two and draws what it is told.
 
-import { ask, fieldsOf, refusal, request } from "./asking.js";
+import { ask, askEach, fieldsOf, refusal, request } from "./asking.js";
+import { lookAtClients, showClients } from "./clients.js";
 import { lookAtDeadData } from "./dead_data.js";
 import { lookAtEviction } from "./eviction.js";
+import { lookAtHealth, showVerdict } from "./health.js";
 import { lookAtHotKeys } from "./hot.js";
-import { lookAtKey } from "./key.js";
-import { age, at, counted, drawn, duration, figure, fill, made, printable, size, timeUnit, whole, write } from "./showing.js";
+import { inspectOnClick, lookAtKey } from "./key.js";
+import { patch } from "./patching.js";
+import { inSections, keepCurrent } from "./refreshing.js";
+import { age, at, counted, drawn, duration, fill, made, size, timeUnit, whole, write } from "./showing.js";
 import { lookAtSlowCommands } from "./slow.js";
 
 const COLOURS = ["#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00", "#f0e442", "#999999"];
@@ -16,7 +20,6 @@ let mostMoves = 0, ownRate = null;
 // -- nodes ---------------------------------------------------------------------------------------
 
 const SECTIONS = ["INFO", "server", "clients", "memory", "stats", "cluster", "engine", "resp_kv"];
-const RATE_COLUMN = 8;
 
 // This node's row has the chart's last sample: two samples of one rate would never agree.
 function showOwnRate() {
@@ -24,82 +27,46 @@ function showOwnRate() {
 }
 
 async function lookAtNodes() {
-  const [info, topology, nodes, state] = await ask([
-    SECTIONS, ["KV.TOPOLOGY", "STATUS"], ["KV.NODES"], ["CLUSTER", "INFO"]]);
+  const [info, topology, nodes] = await ask([SECTIONS, ["KV.TOPOLOGY", "STATUS"], ["KV.NODES"]]);
   if (info.error) throw new Error(info.error);
   const own = fieldsOf(info.value);
   const isMember = own.cluster_enabled === "1" || own.cluster_standalone === "1";
   if (refusal(topology) && isMember) throw new Error(topology.error);
   if (topology.error) {
-    fill(at("nodes"), ["node", "state", "up", "memory", "disk"], [[`port ${own.tcp_port}`, "up",
+    fill(at("nodes"), ["node", "state", "up", "memory", "disk"], [[`port ${own.tcp_port}`, isMember ? "joining" : "up",
       age(own.uptime_in_seconds), size(own.used_memory_rss), size(+own.table_bytes + +own.log_bytes)]]);
     drawRing([{ address: "this node", partitions: 1, state: "up" }]);
-    const waits = isMember ? ["waiting for other nodes to form a cluster"] : [];
-    showVerdict([...waits, ...complaints("this node", own)]);
     return;
   }
   const members = topology.value.members.sort((a, b) => a.address.localeCompare(b.address, "en", { numeric: true }));
-  const told = await Promise.all(members.map((member) => member.state === "down" || member["disk-fault"] ? null
-    : ask([SECTIONS], member.address).then(([answer]) => fieldsOf(answer.value), () => null)));
-  const suspects = Object.fromEntries(nodes.value.map((node) => [node.id, node["suspected-by"]]));
+  const [answers] = await askEach(SECTIONS);
+  const infos = Object.fromEntries(answers.map(({ node, value }) => [node, fieldsOf(value)]));
+  const told = members.map((member) => infos[member.address]);
+  const suspects = Object.fromEntries((nodes.value ?? []).map((node) => [node.id, node["suspected-by"]]));
   const numbers = Object.fromEntries(members.map((member, number) => [member.id, number + 1]));
   fill(at("nodes"), ["", "node", "data centre", "machine", "state", "suspected by", "partitions", "up", "commands/s", "memory", "disk"],
     members.map((member, number) => {
       const info = told[number] ?? {};
-      return [`${number + 1}`, member.address, member.dc, member.server, member.state,
-        (suspects[member.id] ?? []).map((id) => numbers[id] ?? id).join(", ") || "nobody", `${member.partitions}`,
-        ...(info.run_id ? [age(info.uptime_in_seconds), whole(info.instantaneous_ops_per_sec), size(info.used_memory_rss),
+      const isOwn = info.run_id === own.run_id;
+      const rate = made("span", whole(isOwn ? ownRate ?? info.instantaneous_ops_per_sec : info.instantaneous_ops_per_sec));
+      if (isOwn) rate.id = "own-rate";
+      return [`${number + 1}`, member.address, member.dc, member.server,
+        info.run_id || member.state !== "up" ? member.state : "no answer",
+        suspects[member.id] ? suspects[member.id].map((id) => numbers[id] ?? id).join(", ") || "nobody" : "-",
+        `${member.partitions}`,
+        ...(info.run_id ? [age(info.uptime_in_seconds), rate, size(info.used_memory_rss),
           size(+info.table_bytes + +info.log_bytes)] : ["-", "-", "-", "-"])];
     }));
-  const ownRow = at("nodes").rows[1 + told.findIndex((info) => info?.run_id === own.run_id)];
-  if (ownRow.rowIndex) ownRow.cells[RATE_COLUMN].id = "own-rate";
-  showOwnRate();
   drawRing(members);
-  const transfers = transfersIn(told.filter(Boolean));
-  showVerdict([
-    ...((state.value ?? info.value).includes("cluster_state:ok") ? [] : ["not every key can be read and written"]),
-    ...missingCopies(topology.value), ...topology.value.misplaced,
-    ...members.flatMap((member, number) => member["disk-fault"] ? [badDisk(member.address, member["disk-fault"])]
-      : member.refusal && told[number] ? [`${member.address}: ${member.refusal}`]
-      : member.state === "down" ? [`${member.address} is down`]
-      : told[number] ? complaints(member.address, told[number]) : [`${member.address} does not answer from here`]),
-    ...transfers.filter(({ reason }) => reason !== "hints").map(({ to, reason }) => `${to} ${doing(reason)}`)]);
   showCopies(topology.value);
-  showTransfers(transfers);
   showMoves(topology.value);
   await lookAtLeaders(members.map((member, number) => ({ ...member, info: told[number] })));
-}
-
-function missingCopies({ copies, "copies-wanted": wanted, shortage }) {
-  return shortage ? [shortage] : copies < wanted ? [`some keys have ${copies} of ${wanted} copies`] : [];
 }
 
 function showCopies({ copies, "copies-wanted": wanted, "copies-available": available }) {
   const away = copies - available, why = away > 0 ? ` (${away} ${away === 1 ? "is" : "are"} down or behind)` : "";
   write(at("copies"), `Copies of each key: ${available}${available < wanted ? ` of ${wanted}` : ""}${why}`);
   at("copies").className = available < wanted ? "bad" : "";
-}
-
-function badDisk(address, fault) {
-  return `${address} has a bad disk: ${fault}`;
-}
-
-function complaints(address, info) {
-  const found = [];
-  if (info.disk_fault) found.push(badDisk(address, info.disk_fault));
-  if (info.refused && info.refused !== info.disk_fault) found.push(`${address} refuses writes: ${info.refused}`);
-  if (info.disk_free_bytes < 0.1 * info.disk_total_bytes) {
-    found.push(`${address} has ${size(info.disk_free_bytes)} of its disk left`);
-  }
-  if (+info.repair_partitions_refilling && !info.transfers) found.push(`${address} ${doing("refill")}`);
-  return found;
-}
-
-function showVerdict(wants) {
-  const text = wants.length ? wants.map((want) => `! ${want}`).join("\n") : "✓ healthy";
-  if (at("verdict").textContent === printable(text)) return;      // or a screen reader says it again
-  write(at("verdict"), text);
-  at("verdict").className = wants.length ? "bad" : "good";
 }
 
 function drawRing(members) {
@@ -113,7 +80,7 @@ function drawRing(members) {
     const large = b - a > Math.PI ? 1 : 0;
     const path = drawn("path", {
       d: `M${point(a, 100)}A100 100 0 ${large} 1 ${point(b, 100)}L${point(b, 60)}A60 60 0 ${large} 0 ${point(a, 60)}Z`,
-      fill: COLOURS[number % COLOURS.length], class: member.state === "down" ? "down" : "up",
+      fill: COLOURS[number % COLOURS.length], class: ["down", "unreachable"].includes(member.state) ? "down" : "up",
     });
     const title = drawn("title", {});
     write(title, `${member.address}: ${member.partitions} partitions, ${member.state}`);
@@ -125,52 +92,7 @@ function drawRing(members) {
   });
   const text = drawn("text", { x: 0, y: 0 });
   write(text, members.length === 1 ? "1 node" : `${members.length} nodes`);
-  at("ring").replaceChildren(...parts, text);
-}
-
-// -- transfers -----------------------------------------------------------------------------------
-
-const UNKNOWN = -1;
-const DOINGS = { move: "is receiving partitions", refill: "is copying its data from the others",
-  "catch-up": "is catching up", hints: "is catching up from hints" };
-
-const doing = (reason) => DOINGS[reason] ?? "is receiving data";
-
-// The `transfer0:...` lines of all nodes, summed up by receiver and reason.
-function transfersIn(infos) {
-  const found = new Map();
-  for (const [name, line] of infos.flatMap(Object.entries)) {
-    if (!/^transfer\d+$/.test(name)) continue;
-    const { ip, port, reason, ...numbers } = Object.fromEntries(line.split(",").map((pair) => pair.split("=")));
-    const to = `${ip}:${port}`;
-    const sum = found.get(`${to} ${reason}`) ?? { to, reason, done: 0, total: 0, rate: 0, seconds: 0 };
-    const known = (text) => +text === UNKNOWN ? NaN : +text;
-    found.set(`${to} ${reason}`, { to, reason, done: sum.done + +numbers.done_bytes,
-      total: sum.total + known(numbers.total_bytes), rate: sum.rate + +numbers.bytes_per_second,
-      seconds: Math.max(sum.seconds, known(numbers.seconds_left)) });
-  }
-  return [...found.values()];
-}
-
-function amount(count) {
-  const power = Math.min(4, Math.floor(Math.log10(Math.max(1, count)) / 3));
-  return `${figure(count / 1000 ** power)} ${["bytes", "KB", "MB", "GB", "TB"][power]}`;
-}
-
-function span(seconds) {
-  const minutes = Math.round(seconds / 60);
-  return seconds < 120 ? `${seconds} s` : `${minutes < 60 ? "" : `${Math.floor(minutes / 60)} h `}${minutes % 60} min`;
-}
-
-function showTransfers(transfers) {
-  at("transfers").replaceChildren(...transfers.map(({ to, reason, done, total, rate, seconds }) => {
-    const figures = !done ? "no data yet" : [`${amount(done)} ${total ? `of about ${amount(total)}` : "so far"}`,
-      `${amount(rate)}/s`, seconds ? `${span(seconds)} left` : "time left not known yet"].join(", ");
-    const line = made("label", `${to} ${doing(reason)}: ${figures}`), bar = made("progress");
-    if (total) bar.value = done / total;
-    line.prepend(bar);
-    return line;
-  }));
+  patch(at("ring"), [...parts, text]);
 }
 
 // -- load ----------------------------------------------------------------------------------------
@@ -227,7 +149,7 @@ function drawChart(svg, unit, span, lines) {
       : `${(points[number - 1]?.[1] ?? null) === null ? "M" : "L"}${x(seconds)} ${y(value)}h0`).join("");
     parts.push(drawn("path", { d, class: kind }));
   }
-  svg.replaceChildren(...parts);
+  patch(svg, parts);
 }
 
 // -- databases -----------------------------------------------------------------------------------
@@ -316,52 +238,47 @@ function showMoves(topology) {
     : [`Partitions moving: ${topology.moving}. Queued: ${topology.waiting}.`, ...topology["in-the-way"]].join(" "));
 }
 
-async function lookAtTheRest() {
-  const [hints, partitions, clients] = await ask([["KV.HINTS"], ["KV.PARTITIONS"], ["CLIENT", "LIST"]]);
-  fill(at("hints"), ["hints for", "writes", "size"], (hints.value ?? []).filter((row) => row.count).map((row) =>
-    [row.address ?? row.member ?? row.id, `${row.count}`, size(row.bytes ?? 0)]),
-  refusal(hints) ?? "No hints are waiting.");
-  showProofs(partitions.value ?? []);
-  if (refusal(partitions)) write(at("proofs"), partitions.error);
-  const rows = (clients.value ?? "").split("\n").filter(Boolean).map((line) =>
-    Object.fromEntries(line.split(" ").map((pair) => [pair.slice(0, pair.indexOf("=")), pair.slice(pair.indexOf("=") + 1)])));
-  fill(at("clients"), ["address", "name", "user", "connected", "last command", "database"], rows.slice(0, 50).map((row) =>
-    [row.addr, row.name || "-", row.user, age(row.age), row.cmd, row.db]), clients.error ?? "None.");
+async function lookAtHints() {
+  const [answers, missing] = await askEach(["KV.HINTS"]);
+  fill(at("hints"), ["hints for", "kept by", "writes", "size"], answers.flatMap(({ node, value }) =>
+    value.filter((row) => row.count).map((row) => [row.address, node, whole(row.count), size(row.bytes)])),
+  answers.length ? "No hints are waiting." : missing);
+  write(at("hints-missing"), answers.length ? missing : "");
+}
+
+async function lookAtProofs() {
+  const [{ value, error }] = await ask([["KV.PARTITIONS"]]);
+  if (error) throw new Error(error);
+  showProofs(value);
 }
 
 function showProofs(partitions) {
   const ages = partitions.map((partition) => partition["verified-age-ms"]);
   const never = ages.filter((age) => age < 0).length;
   write(at("proofs"), !ages.length ? "A single node has no replicas to compare." : never
-    ? `${never} of ${ages.length} partitions have not been verified yet.`
-    : `All ${ages.length} partitions are verified. The oldest verification is ${
+    ? `${never} of ${ages.length} partitions of this node have not been verified yet.`
+    : `All ${ages.length} partitions of this node are verified. The oldest verification is ${
       age(Math.max(...ages) / SECOND)} old.`);
   const step = Math.ceil(ages.length / CELLS_MAX) || 1;
-  at("partitions").replaceChildren(...ages.filter((_, number) => number % step === 0).map((age) =>
-    made("i", undefined, age < 0 ? "none" : age > 3600 * SECOND ? "old" : "new")));
-}
-
-async function forEver(work, pause) {
-  for (;;) {
-    if (!document.hidden) {
-      try {
-        await work();
-      } catch (error) {
-        showVerdict([error.message]);
-      }
-    }
-    await new Promise((resolve) => setTimeout(resolve, pause));
-  }
+  const groups = Array.from({ length: Math.ceil(ages.length / step) }, (_, number) => ages.slice(number * step, (number + 1) * step));
+  patch(at("partitions"), groups.map((group) =>
+    made("i", undefined, Math.min(...group) < 0 ? "none" : Math.max(...group) > 3600 * SECOND ? "old" : "new")));
+  write(at("cell-size"), step > 1 ? `A square shows the worst of ${step} partitions.` : "");
 }
 
 at("look").addEventListener("submit", (event) => {
   event.preventDefault();
   lookAtKey(at("key").value, +at("database").value);
 });
-forEver(lookAtNodes, 2 * SECOND);
-forEver(lookAtHotKeys, 2 * SECOND);
-forEver(lookAtLoad, 2 * SECOND);
-forEver(lookAtDeadData, 5 * SECOND);
-forEver(lookAtEviction, 5 * SECOND);
-forEver(lookAtTheRest, 5 * SECOND);
-forEver(lookAtSlowCommands, 5 * SECOND);
+inspectOnClick(at("hot-keys"));
+at("client-choice").addEventListener("input", showClients);
+keepCurrent(lookAtHealth, 2 * SECOND, showVerdict);
+keepCurrent(lookAtNodes, 2 * SECOND, inSections("h-nodes", "h-leaders"));
+keepCurrent(lookAtHotKeys, 2 * SECOND, inSections("h-hot"));
+keepCurrent(lookAtLoad, 2 * SECOND, inSections("h-load"));
+keepCurrent(lookAtDeadData, 5 * SECOND, inSections("h-dead"));
+keepCurrent(lookAtEviction, 5 * SECOND, inSections("h-eviction"));
+keepCurrent(lookAtHints, 5 * SECOND, inSections("h-moves"));
+keepCurrent(lookAtProofs, 5 * SECOND, inSections("h-proofs"));
+keepCurrent(lookAtClients, 5 * SECOND, inSections("h-clients"));
+keepCurrent(lookAtSlowCommands, 5 * SECOND, inSections("h-slow"));

@@ -1,8 +1,10 @@
 // Each node's estimate of its dead data, and what holds it.
 
-import { askAll, fieldsOf } from "./asking.js";
+import { askEach, fieldsOf } from "./asking.js";
+import { patch } from "./patching.js";
 import { at, fill, made, size } from "./showing.js";
 
+const EXPLAINED_BYTES_MIN = 100_000;       // the records of an idle node are not worth a sentence
 const COLUMNS = {
   "dead data": ["dead_bytes"],
   "can go now": ["dead_reclaimable_bytes"],
@@ -14,16 +16,17 @@ const COLUMNS = {
 };
 
 export async function lookAtDeadData() {
-  const rows = [], notes = [];
-  for (const { node, answers, failure } of await askAll([["INFO", "engine"]])) {
-    if (failure) continue;
-    const info = fieldsOf(answers[0].value ?? "");
-    const note = answers[0].error ?? info.dead_held_by;
-    if (note) notes.push(made("p", `${node}: ${note}`));
+  const [answers, missing] = await askEach(["INFO", "engine"]);
+  const rows = [], notes = missing ? [made("p", missing)] : [];
+  for (const { node, value } of answers) {
+    const info = fieldsOf(value);
+    if (info.dead_held_by && info.dead_bytes >= EXPLAINED_BYTES_MIN) notes.push(made("p", `${node}: ${info.dead_held_by}`));
     if (+info.dead_estimated_ms) {
       rows.push([node, ...Object.values(COLUMNS).map((names) => size(names.reduce((sum, name) => sum + +info[name], 0)))]);
+    } else {
+      notes.push(made("p", `${node} has no estimate yet.`));
     }
   }
   fill(at("dead-data"), ["node", ...Object.keys(COLUMNS)], rows, "There is no estimate.");
-  at("dead-holders").replaceChildren(...notes);
+  patch(at("dead-holders"), notes);
 }

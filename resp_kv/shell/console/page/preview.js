@@ -19,6 +19,7 @@ function shortened(string, count) {
 
 export function textPreview(string) {
   const { start, isWhole, bytes } = shortened(string, TEXT_LETTERS);
+  if (!bytes) return [made("p", "The value is an empty string.", "remark")];
   return isWhole ? [made("pre", start)] : [made("pre", `${start}…`), made("p", `The start of ${size(bytes)}.`)];
 }
 
@@ -77,7 +78,8 @@ export async function previewOf(key, database, kind) {
   };
   try {
     if (kind in COLLECTIONS) return await collectionPreview(read, COLLECTIONS[kind]);
-    return textPreview(await read(kind === "ReJSON-RL" ? "JSON.GET" : "GET") ?? "(deleted)");
+    const value = await read(kind === "ReJSON-RL" ? "JSON.GET" : "GET");
+    return value === null ? [made("p", "The key has just gone.", "remark")] : textPreview(value);
   } catch (error) {
     return [made("p", error.message, "bad")];
   }

@@ -1,5 +1,7 @@
 // How text and figures enter the page. Texts of others are never markup.
 
+import { patch } from "./patching.js";
+
 const SVG = "http://www.w3.org/2000/svg";
 
 export const at = (id) => document.getElementById(id);
@@ -16,8 +18,14 @@ export function printable(text) {
 }
 
 // All text enters the page here.
-export function write(element, text) {
-  element.textContent = printable(text);
+function textOf(text) {
+  const node = new Text();
+  node.textContent = printable(text);
+  return node;
+}
+
+export function write(element, text, options) {
+  patch(element, text === "" ? [] : [textOf(text)], options);
 }
 
 export function made(name, text, kind) {
@@ -33,12 +41,15 @@ export function drawn(name, fields) {
   return element;
 }
 
-function cellOf(text) {
-  const cell = made("td", text, /^[\d.,]+( [a-z%]+)?$/i.test(text) ? "number" : "");
+function cellOf(content) {
+  const cell = made("td");
+  cell.append(content instanceof Element ? content : textOf(content));
+  if (/^[\d.,]+( [a-z%]+)?$/i.test(cell.textContent)) cell.className = "number";
   cell.style.setProperty("--letters", Math.max(...cell.textContent.split("\n").map((line) => line.length)));
   return cell;
 }
 
+// A cell is a text or an element.
 export function fill(table, columns, rows, nothing) {
   const head = made("tr");
   head.append(...columns.map((column) => made("th", column)));
@@ -48,7 +59,7 @@ export function fill(table, columns, rows, nothing) {
     return line;
   });
   table.style.setProperty("--columns", columns.length);
-  table.replaceChildren(...(rows.length ? [head, ...body] : [made("caption", nothing)]));
+  patch(table, rows.length ? [head, ...body] : [made("caption", nothing)]);
 }
 
 export function size(count) {
@@ -65,6 +76,10 @@ export function age(seconds) {
   }
   return `${Math.max(0, Math.round(seconds))} s`;
 }
+
+// The time of day, with the date unless that is today.
+export const moment = (date) =>
+  date.toDateString() === new Date().toDateString() ? date.toLocaleTimeString() : date.toLocaleString();
 
 export const whole = (value) => Math.round(value).toLocaleString("en");
 

@@ -1,16 +1,18 @@
-// The newest slow commands of all nodes, and what they waited for.
+// The newest slow commands of all nodes, and what they waited for. Those of our own tools are left out.
 
-import { askAll } from "./asking.js";
-import { at, duration, fill, write } from "./showing.js";
+import { askAll, sentence } from "./asking.js";
+import { keyText } from "./key_text.js";
+import { at, counted, duration, fill, moment, write } from "./showing.js";
 
+const TOOL_NAME = "resp-kv-tool";          // as in config/sentinel.py
 const ENTRIES = "1024";
 const ROWS_OF_CAUSE = 5, ROWS_MAX = 30, LONGEST_ROWS = 3, LETTERS_MAX = 120;
 
 // An older release has only SLOWLOG GET, and tells no causes.
 function entriesOf({ node, answers: [explained, plain] }) {
-  const entries = explained.value ?? (plain.value ?? []).map(([id, time, usec, command, client]) =>
-    ({ id, time, usec, command, client, parts: [] }));
-  return entries.map((entry) => ({ ...entry, at: node }));
+  const entries = explained.value ?? (plain.value ?? []).map(([id, time, usec, command, client, name]) =>
+    ({ id, time, usec, command, client, name, parts: [] }));
+  return entries.filter(({ name }) => name !== TOOL_NAME).map((entry) => ({ ...entry, at: node }));
 }
 
 // A frequent cause, such as a distant replica, must not crowd out the others. Nor must those that waited
@@ -27,18 +29,26 @@ function chosen(entries) {
   return [...new Set([...longest, ...newest])].slice(0, ROWS_MAX).sort(newestFirst);
 }
 
+function shortened(text) {
+  const letters = [...text];
+  return letters.length > LETTERS_MAX ? `${letters.slice(0, LETTERS_MAX).join("")} ...` : text;
+}
+
 function rowOf({ time, usec, command, key, level, parts, at: node, client }) {
   const waits = parts.map(([phrase, spent]) => parts.length > 1 ? `${phrase} (${duration(spent)})` : phrase);
-  return [new Date(time * 1000).toLocaleTimeString(), duration(usec), waits.join("\n") || "-",
-    command.join(" ").slice(0, LETTERS_MAX), key, level, node, client];
+  return [moment(new Date(time * 1000)), duration(usec), waits.join("\n") || "-",
+    shortened(command.map(keyText).join(" ")), key && keyText(key), level, node, client];
 }
 
 export async function lookAtSlowCommands() {
   const all = await askAll([["SLOWLOG", "EXPLAIN", ENTRIES], ["SLOWLOG", "GET", `${ROWS_OF_CAUSE}`]]);
   const errorOf = ({ failure, answers }) => failure ?? (answers[0].error && answers[1].error);
   const read = all.filter((told) => !errorOf(told));
-  const missing = all.filter(errorOf).map((told) => `Not shown for ${told.node}: ${errorOf(told)}.`).join(" ");
+  const missing = all.filter(errorOf).map((told) => sentence(`Not shown for ${told.node}: ${errorOf(told)}`)).join(" ");
+  const entries = read.flatMap(entriesOf), shown = chosen(entries);
+  const cut = shown.length < entries.length ? `These are ${shown.length} of ${counted(entries.length, "slow command")}: `
+    + "the newest of each cause, and the longest. SLOWLOG EXPLAIN lists all. " : "";
   fill(at("slow"), ["when", "took", "waited for", "command", "key", "level", "node", "client"],
-    chosen(read.flatMap(entriesOf)).map(rowOf), read.length ? "None." : missing);
-  write(at("slow-missing"), read.length ? missing : "");
+    shown.map(rowOf), read.length ? "None." : missing);
+  write(at("slow-missing"), read.length ? cut + missing : "");
 }

@@ -11,7 +11,8 @@ NODES = ("10.0.0.1:6379", "10.0.0.2:6379")
 HINTS = {NODES[0]: 5, NODES[1]: 2}
 INFO = ("cluster_enabled:1\r\nrefused:\r\nstep_error:\r\ndisk_total_bytes:100\r\ndisk_free_bytes:90\r\n"
         "uptime_in_seconds:1\r\ninstantaneous_ops_per_sec:0\r\nconnected_clients:1\r\nused_memory_rss:1\r\n"
-        "table_bytes:0\r\nlog_bytes:0\r\nresp_kv_version:0.2.0\r\ncoordinated_reads:0\r\n")
+        "table_bytes:0\r\nlog_bytes:0\r\nresp_kv_version:0.2.0\r\ncoordinated_reads:0\r\n"
+        "import_databases:\r\n")
 
 
 class Answering:

@@ -13,10 +13,10 @@ from functools import cache
 
 from redis.crc import key_slot
 
-from resp_kv.cli.transfer.follow import record_key
+from resp_kv import import_record
 from resp_kv.cli.transfer.large.staging_key import suffixes
 
-PREFIX, RECORD = record_key.PREFIX, record_key.RECORD
+PREFIX, RECORD = import_record.PREFIX, import_record.RECORD
 CLAIM, WAITING, HELD, MOVED, DOUBTFUL, JOURNAL = [
     PREFIX + b"{state}:" + name
     for name in (b"claim", b"waiting", b"held", b"moved", b"doubtful", b"journal")]

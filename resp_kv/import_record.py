@@ -1,4 +1,4 @@
-"""The name of an import's record. It has a module of its own, since `status` must not load redis-py."""
+"""The name of the record of an `import --follow`, which the tool writes, and INFO and `status` look for."""
 
 PREFIX = b"resp-kv-follow:"
 RECORD = PREFIX + b"{state}:record"

@@ -24,7 +24,7 @@ cdef enum:
     DIRECTIVE_BYTES_MAX = 16
     NUMBER_BYTES_MAX = 128         # a precision of 99 after 16 digits
 
-cdef Buffer written
+cdef Buffer written = Buffer(NULL, 0, 0, TEXT_BYTES_MAX // 2)
 cdef Function lua_sub, lua_rep, lua_format, lua_table_concat
 
 

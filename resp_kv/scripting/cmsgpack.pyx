@@ -1,4 +1,4 @@
-"""cmsgpack for what is plain; see cjson.pyx.
+"""cmsgpack.pack, and cmsgpack.unpack for what is plain; see cjson.pyx.
 
 Sources: the MessagePack specification; the manual of lua-cmsgpack.
 """
@@ -6,17 +6,18 @@ Sources: the MessagePack specification; the manual of lua-cmsgpack.
 from libc.math cimport floor
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.string cimport memcpy
+from resp_kv.scripting.encoding cimport (
+    begin_encoding, encoded, end_encoding, greatest_index, note_table, put_again)
 from resp_kv.scripting.interning cimport push_string
 from resp_kv.scripting.lua51 cimport (
     BOOLEAN, NUMBER, STRING, TABLE, lua_checkstack, lua_createtable, lua_gettop, lua_next, lua_pushboolean,
     lua_pushnil, lua_pushnumber, lua_rawgeti, lua_rawset, lua_rawseti, lua_settop, lua_State,
     lua_toboolean, lua_tolstring, lua_tonumber, lua_type)
-from resp_kv.scripting.text cimport DEPTH_MAX, Buffer, Text, put, returned, room, length_at
+from resp_kv.scripting.text cimport DEPTH_MAX, Text, put, room
+from resp_kv.scripting.watch cimport is_interrupted
 
 cdef enum:
-    PACKED_DEPTH_MAX = 15
-
-cdef Buffer written
+    PACKED_DEPTH_MAX = 16          # a table that lies deeper becomes nil
 
 
 # -- read --------------------------------------------------------------------------------------------
@@ -50,7 +51,7 @@ cdef bint take_whole(Text* text, int size, uint64_t* number) noexcept:
 cdef bint take_packed(lua_State* lua, Text* text, int depth) noexcept:
     cdef uint8_t mark
     cdef uint64_t number
-    if text.at == text.end:
+    if text.at == text.end or is_interrupted(lua):
         return False
     mark = <uint8_t>text.at[0]
     text.at += 1
@@ -147,18 +148,18 @@ cdef bint take_packed_map(lua_State* lua, Text* text, uint64_t size, int depth) 
 # -- written -----------------------------------------------------------------------------------------
 
 cdef int msgpack_packed(lua_State* lua) noexcept:
-    """(value, ...) -> text."""
-    cdef int i
-    written.size = 0
-    for i in range(1, lua_gettop(lua) + 1):
-        if not pack(lua, i, 0):
-            return 0
-    return returned(lua, &written, written.size > 0)
+    """(value, ...) -> the text, or nothing if it is too long."""
+    cdef int at = 1, count = lua_gettop(lua)
+    begin_encoding(lua)
+    while at <= count and pack(lua, at, 0):
+        at += 1
+    lua_settop(lua, 0)
+    return end_encoding(lua, at > count)
 
 
 cdef bint put_whole(uint8_t mark, uint64_t number, int size) noexcept:
     """Behind its mark, the most significant byte first."""
-    cdef char* to = room(&written, size + 1)
+    cdef char* to = room(&encoded, size + 1)
     cdef int i
     if to == NULL:
         return False
@@ -174,14 +175,14 @@ cdef bint pack(lua_State* lua, int at, int depth) noexcept:
     cdef const char* text
     if kind == STRING:
         text = lua_tolstring(lua, at, &size)
-        return put_size(size, 0xA0, 31, 0xD9) and put(&written, text, size)
+        return put_size(size, 0xA0, 31, 0xD9) and put(&encoded, text, size)
     if kind == NUMBER:
         return pack_number(lua_tonumber(lua, at))
     if kind == BOOLEAN:
         return put_whole(0xC3 if lua_toboolean(lua, at) else 0xC2, 0, 0)
-    if kind != TABLE:
+    if kind != TABLE or depth == PACKED_DEPTH_MAX:
         return put_whole(0xC0, 0, 0)
-    return depth < PACKED_DEPTH_MAX and lua_checkstack(lua, 8) and pack_table(lua, at, depth + 1)
+    return lua_checkstack(lua, 8) and pack_table(lua, at, depth)
 
 
 cdef bint put_size(size_t size, uint8_t short_, size_t short_max, uint8_t mark) noexcept:
@@ -205,7 +206,7 @@ cdef bint pack_number(double number) noexcept:
             memcpy(&half, &short_, 4)
             return put_whole(0xCA, half, 4)
         memcpy(&bits, &number, 8)
-        return number == number and put_whole(0xCB, bits, 8)
+        return put_whole(0xCB, bits, 8)
     whole = <int64_t>number
     if -32 <= whole < 128:
         return put_whole(<uint8_t>whole, 0, 0)
@@ -218,28 +219,40 @@ cdef bint pack_number(double number) noexcept:
 
 
 cdef bint pack_table(lua_State* lua, int at, int depth) noexcept:
-    cdef int length = length_at(lua, at), i, count = 0, top = lua_gettop(lua)
-    if length < 0:
+    cdef size_t start = encoded.size
+    cdef bint is_done
+    cdef int count
+    if put_again(lua, at, depth, &is_done):
+        return is_done
+    cdef double length = greatest_index(lua, at, &count)
+    is_done = pack_array(lua, at, count, depth) if length == count else pack_map(lua, at, depth)
+    note_table(lua, at, depth, start)
+    return is_done
+
+
+cdef bint pack_array(lua_State* lua, int at, int length, int depth) noexcept:
+    cdef int i, top = lua_gettop(lua)
+    if not put_size(length, 0x90, 15, 0xDC):
         return False
-    if length == 0:
-        lua_pushnil(lua)
-        while lua_next(lua, at):
-            lua_settop(lua, top + 1)
-            count += 1
-    if count == 0:
-        if not put_size(length, 0x90, 15, 0xDC):
+    for i in range(1, length + 1):
+        lua_rawgeti(lua, at, i)
+        if is_interrupted(lua) or not pack(lua, top + 1, depth + 1):
             return False
-        for i in range(1, length + 1):
-            lua_rawgeti(lua, at, i)
-            if not pack(lua, top + 1, depth):
-                return False
-            lua_settop(lua, top)
-        return True
+        lua_settop(lua, top)
+    return True
+
+
+cdef bint pack_map(lua_State* lua, int at, int depth) noexcept:
+    cdef int count = 0, top = lua_gettop(lua)
+    lua_pushnil(lua)
+    while lua_next(lua, at):
+        lua_settop(lua, top + 1)
+        count += 1
     if not put_size(count, 0x80, 15, 0xDE):
         return False
     lua_pushnil(lua)
     while lua_next(lua, at):
-        if not pack(lua, top + 1, depth) or not pack(lua, top + 2, depth):
+        if is_interrupted(lua) or not pack(lua, top + 1, depth + 1) or not pack(lua, top + 2, depth + 1):
             return False
         lua_settop(lua, top + 1)
     return True

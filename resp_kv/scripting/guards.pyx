@@ -7,19 +7,31 @@ We use Lua as others have built it, so each guard keeps a script from reaching t
     unpack         Lua counts the results in an int that may overflow; this one counts in 64 bits
     table.insert   it ignores metatables, and so would write into the read-only tables of sandbox.lua
 
+SCRIPT KILL cannot end a function of Lua's own, so two more guards bound work that grows with a square:
+
+    loadstring     the parser gets its source in pieces, and may be interrupted between them
+    string.find    a plain search compares the whole pattern at each place; this one calls memmem
+
 Lua may leave these functions with an error, so they hold no Python objects.
 
 Source: ldo.c and lobject.h of Lua 5.1.5; the reference manual, sections 5.1 and 5.5.
 """
 
 from libc.stdint cimport int64_t
+from libc.string cimport strpbrk
 from resp_kv.scripting.building cimport replace
 from resp_kv.scripting.interning cimport Globals, Interner
 from resp_kv.scripting.lua51 cimport (
-    NIL, TABLE, Function, lua_checkstack, lua_gc, lua_getallocf, lua_getmetatable, lua_gettop, lua_isnumber,
-    lua_objlen, lua_pushlstring, lua_pushnil, lua_pushvalue, lua_rawget, lua_rawgeti, lua_settop,
-    lua_toboolean, lua_tointeger, lua_tolstring, lua_topointer, lua_type, luaL_error, luaL_loadbuffer)
-from resp_kv.scripting.memory cimport Memory
+    NIL, STRING, TABLE, Function, lua_checkstack, lua_gc, lua_getmetatable, lua_gettop, lua_isnumber,
+    lua_load, lua_objlen, lua_pushboolean, lua_pushlstring, lua_pushnil, lua_pushnumber, lua_pushvalue,
+    lua_rawget, lua_rawgeti, lua_settop, lua_toboolean, lua_tocfunction, lua_tointeger, lua_tolstring,
+    lua_topointer, lua_type, luaL_error, luaL_loadbuffer)
+from resp_kv.scripting.memory cimport memory_of
+from resp_kv.scripting.text cimport Text
+from resp_kv.scripting.watch cimport is_interrupted
+
+cdef extern from "<string.h>" nogil:
+    void* memmem(const void* text, size_t text_bytes, const void* wanted, size_t wanted_bytes)
 
 cdef enum:
     STOP = 0                       # for lua_gc
@@ -27,6 +39,9 @@ cdef enum:
     BYTECODE_MARK = 27
     RESULTS_MAX = 8000             # of a function of C
     SHIFTED_MAX = 1 << 23          # more items than the memory of scripts holds
+    SORTED_ITEMS_MAX = 10_000      # by Lua's own comparison
+    SORTED_BYTES_MAX = 1 << 24
+    PIECE_BYTES = 256              # of a source
     HAS_ARG = 1                    # in `vararg_flags`: a register is set aside for the table `arg`
     IS_VARARG = 2
     NEEDS_ARG = 4
@@ -58,13 +73,13 @@ cdef struct Closure:               # how LClosure in lobject.h begins
 
 
 cdef bytes PROBE = b"\n\nreturn function(a, b, c, ...)\nreturn ... end"
-cdef Function lua_loadstring, lua_unpack, lua_insert, lua_remove_item
+cdef Function lua_loadstring, lua_unpack, lua_insert, lua_remove_item, lua_find
 
 
 cdef int install_guards(lua_State* lua) except -1:
     """Put the guards into the standard libraries, which have just been opened. Raises ImportError for a Lua
     whose functions are not laid out as expected."""
-    global lua_loadstring, lua_unpack, lua_insert, lua_remove_item
+    global lua_loadstring, lua_unpack, lua_insert, lua_remove_item, lua_find
     if luaL_loadbuffer(lua, PROBE, len(PROBE), b"=probe") or not is_probe(prototype_on_top(lua)):
         raise ImportError("scripts need Lua 5.1 in its standard configuration: install the package lupa")
     lua_settop(lua, -2)
@@ -72,23 +87,33 @@ cdef int install_guards(lua_State* lua) except -1:
     lua_unpack = replace(lua, b"_G", b"unpack", guarded_unpack)
     lua_insert = replace(lua, b"table", b"insert", guarded_insert)
     lua_remove_item = replace(lua, b"table", b"remove", guarded_remove)
+    lua_find = replace(lua, b"string", b"find", guarded_find)
     return 0
 
 
 cdef int load_source(lua_State* lua, const char* text, size_t size, const char* name) noexcept:
     """Do what luaL_loadbuffer does, which raises no error: push a function and return 0, or a message."""
-    cdef Memory* memory
-    lua_getallocf(lua, <void**>&memory)
-    cdef Globals* globals = (<Interner>memory.interner).globals
+    cdef Text source = Text(text, text + size)
+    cdef Globals* globals = (<Interner>memory_of(lua).interner).globals
     cdef size_t threshold = 0 if globals == NULL else globals.gc_threshold
     lua_gc(lua, STOP, 0)
-    cdef int failed = luaL_loadbuffer(lua, text, size, name)
+    cdef int failed = lua_load(lua, next_piece, &source, name)
     lua_gc(lua, RESTART, 0)
     if globals != NULL:
         globals.gc_threshold = threshold   # so that the collector makes up for the work that it has left out
     if not failed:
         guard_varargs(prototype_on_top(lua))
     return failed
+
+
+cdef const char* next_piece(lua_State* lua, void* given, size_t* size) noexcept:
+    """The source ends early for a script that has to end, which cannot use the result any more."""
+    cdef Text* source = <Text*>given
+    if is_interrupted(lua):
+        source.at = source.end
+    size[0] = min(source.end - source.at, <Py_ssize_t>PIECE_BYTES)
+    source.at += size[0]
+    return source.at - size[0]
 
 
 cdef void guard_varargs(Prototype* function) noexcept:
@@ -141,6 +166,47 @@ cdef int guarded_unpack(lua_State* lua) noexcept:
     for i in range(first, last + 1):
         lua_rawgeti(lua, 1, <int>i)
     return <int>count
+
+
+cdef int guarded_find(lua_State* lua) noexcept:
+    cdef size_t text_bytes, wanted_bytes
+    cdef const char* text = lua_tolstring(lua, 1, &text_bytes)
+    cdef const char* wanted = lua_tolstring(lua, 2, &wanted_bytes)
+    cdef bint has_start = lua_type(lua, 3) > NIL
+    if (text == NULL or wanted == NULL or has_start and not lua_isnumber(lua, 3)
+            or not lua_toboolean(lua, 4) and strpbrk(wanted, b"^$*+?.([%-") != NULL):
+        return lua_find(lua)
+    cdef Py_ssize_t size = text_bytes, start = lua_tointeger(lua, 3) if has_start else 1
+    start = min(max(start + size + 1 if start < 0 else start, 1) - 1, size)
+    cdef const char* found = <const char*>memmem(text + start, size - start, wanted, wanted_bytes)
+    if found == NULL:
+        lua_pushnil(lua)
+        return 1
+    lua_pushnumber(lua, found - text + 1)
+    lua_pushnumber(lua, found - text + <Py_ssize_t>wanted_bytes)
+    return 2
+
+
+cdef int tell_whether_slow_to_sort(lua_State* lua) noexcept:
+    """(list) -> whether it is long, or has items that may take long to compare: tables, or much text."""
+    cdef size_t count = lua_objlen(lua, 1) if lua_type(lua, 1) == TABLE else 0, text_bytes = 0
+    cdef bint is_slow = count > SORTED_ITEMS_MAX
+    cdef int at = 0, kind = STRING
+    while not is_slow and kind == STRING and at < <int>count:
+        at += 1
+        lua_rawgeti(lua, 1, at)
+        kind = lua_type(lua, -1)
+        text_bytes += lua_objlen(lua, -1) if kind == STRING else 0
+        is_slow = kind == TABLE or text_bytes > SORTED_BYTES_MAX
+        lua_settop(lua, -2)
+    lua_pushboolean(lua, is_slow)
+    return 1
+
+
+cdef int tell_whether_compiled(lua_State* lua) noexcept:
+    """(value) -> whether it is a function of C."""
+    lua_pushboolean(lua, lua_tocfunction(lua, 1) != NULL)
+    return 1
 
 
 cdef int guarded_insert(lua_State* lua) noexcept:

@@ -4,8 +4,8 @@
 -- Sources: the manuals of LuaBitOp, struct and lua-cjson; the MessagePack specification.
 
 local host = ...
-local type, next, error, tostring, tonumber, select, setmetatable = type, next, error, tostring, tonumber, select, setmetatable
-local format, sub, byte, char, rep, find, gsub = string.format, string.sub, string.byte, string.char, string.rep, string.find, string.gsub
+local type, error, tostring, tonumber, select = type, error, tostring, tonumber, select
+local format, sub, byte, char, rep, find = string.format, string.sub, string.byte, string.char, string.rep, string.find
 local concat, floor, huge, unpack = table.concat, math.floor, math.huge, unpack
 local joined = host.joined      -- `..` for strings that may be long and alike (interning.pyx)
 
@@ -22,6 +22,8 @@ local function fail(text)
   end
   error(text, 0)
 end
+
+local function out_of_memory() error({err = host.no_memory}, 0) end
 
 -- bit: numbers are taken modulo 2^32, results are signed -------------------------------------------
 
@@ -125,6 +127,7 @@ end
 
 function struct.pack(form, ...)
   local values, taken, parts, read, last = {...}, 0, {}, options(form, "pack"), 0
+  local total = 0
   while true do
     local letter, size, little, padding = read(last)
     if not letter then break end
@@ -152,7 +155,8 @@ function struct.pack(form, ...)
       end
     end
     parts[#parts + 1] = joined(rep("\0", padding), text)
-    last = #text
+    last, total = #text, total + #text
+    if total > host.memory_kb_max * 1024 then out_of_memory() end
   end
   return concat(parts)
 end
@@ -207,30 +211,11 @@ end
 
 -- cjson ------------------------------------------------------------------------------------------------
 
--- The host reads and writes what is plain, here and in cmsgpack (cjson.pyx, cmsgpack.pyx). It gives nothing for all else.
+-- The host writes all values and reads what is plain, here and in cmsgpack (cjson.pyx, cmsgpack.pyx).
 local PLAIN_DEPTH = 100
-local SAMPLED_FROM_BYTES = 32   -- the host quotes strings that Lua's hash may not tell apart
 
 local NULL = newproxy()
-local ESCAPES = {['"'] = '\\"', ["\\"] = "\\\\", ["/"] = "\\/", ["\b"] = "\\b", ["\t"] = "\\t", ["\n"] = "\\n",
-                 ["\f"] = "\\f", ["\r"] = "\\r", ["\127"] = "\\u007f"}
-for i = 0, 31 do ESCAPES[char(i)] = ESCAPES[char(i)] or format("\\u%04x", i) end
 local UNESCAPES = {['"'] = '"', ["\\"] = "\\", ["/"] = "/", b = "\b", t = "\t", n = "\n", f = "\f", r = "\r"}
-
-local function quoted(text)
-  return #text >= SAMPLED_FROM_BYTES and host.json_encoded(text) or '"' .. gsub(text, '[%c"\\/\127]', ESCAPES) .. '"'
-end
-
--- The length of a table whose keys are whole numbers from 1 on; nil: it has others.
-local function length_of(items)
-  local greatest, count = 0, 0
-  for key in next, items do
-    if type(key) ~= "number" or key < 1 or key ~= floor(key) then return nil end
-    if key > greatest then greatest = key end
-    count = count + 1
-  end
-  return greatest, count
-end
 
 local function utf8(code)
   if code < 0x80 then return char(code) end
@@ -264,51 +249,7 @@ local function new_cjson()
   local precision, depth_encode, depth_decode = 14, 1000, 1000
   local convert, ratio, safe = false, 2, 10
   local invalid_encode, invalid_decode = false, true
-  local write, read
-
-  local function array(items, length, depth)
-    local parts = {}
-    for i = 1, length do parts[i] = items[i] == nil and "null" or write(items[i], depth) end
-    return joined("[", concat(parts, ","), "]")
-  end
-
-  local function object(items, depth)
-    local parts = {}
-    for key, value in next, items do
-      if type(key) == "number" then
-        key = '"' .. format("%." .. precision .. "g", key) .. '"'
-      elseif type(key) == "string" then
-        key = quoted(key)
-      else
-        fail("Cannot serialise " .. type(key) .. ": table key must be a number or string")
-      end
-      parts[#parts + 1] = joined(key, ":", write(value, depth))
-    end
-    return joined("{", concat(parts, ","), "}")
-  end
-
-  function write(value, depth)
-    local kind = type(value)
-    if kind == "string" then return quoted(value) end
-    if kind == "number" then
-      if (value ~= value or value == huge or value == -huge) then
-        if invalid_encode == "null" then return "null" end
-        if not invalid_encode then fail("Cannot serialise number: must not be NaN or Inf") end
-      end
-      return format("%." .. precision .. "g", value)
-    end
-    if kind == "boolean" then return tostring(value) end
-    if value == nil or value == NULL then return "null" end
-    if kind ~= "table" then fail("Cannot serialise " .. kind .. ": type not supported") end
-    if depth > depth_encode then fail("Cannot serialise, excessive nesting (" .. depth .. ")") end
-    local length, count = length_of(value)
-    if not length or length == 0 then return object(value, depth + 1) end
-    if ratio > 0 and length > count * ratio and length > safe then
-      if not convert then fail("Cannot serialise table: excessively sparse array") end
-      return object(value, depth + 1)
-    end
-    return array(value, length, depth + 1)
-  end
+  local read
 
   local function unexpected(expected, text, at)
     local found = sub(text, at, at)
@@ -401,8 +342,8 @@ local function new_cjson()
     if sub(text, at, at + 4) == "false" then return false, at + 5 end
     if sub(text, at, at + 3) == "null" then return NULL, at + 4 end
     local digits = text:match("^-?0[xX]%x+", at) or text:match("^-?%d+%.?%d*[eE][+-]?%d+", at)
-      or text:match("^-?%d+%.?%d*", at) or invalid_decode and text:lower():match("^-?inf", at)
-      or invalid_decode and text:lower():match("^nan", at)
+      or text:match("^-?%d+%.?%d*", at) or invalid_decode and sub(text, at, at + 3):lower():match("^-?inf")
+      or invalid_decode and sub(text, at, at + 2):lower():match("^nan")
     if not digits then unexpected("value", text, at) end
     local value = tonumber(digits)
     if not value then value = digits == "nan" and 0 / 0 or digits == "-inf" and -huge or huge end
@@ -414,7 +355,8 @@ local function new_cjson()
   end
   function cjson.encode(...)
     one("encode", select("#", ...), "expected 1 argument")
-    return depth_encode >= PLAIN_DEPTH and host.json_encoded((...), NULL, precision) or write((...), 1)
+    local text, problem = host.json_encoded((...), NULL, precision, depth_encode, invalid_encode, convert, ratio, safe)
+    return text or problem and fail(problem) or out_of_memory()
   end
   function cjson.decode(...)
     one("decode", select("#", ...), "expected 1 argument")
@@ -462,57 +404,11 @@ end
 -- cmsgpack ---------------------------------------------------------------------------------------------
 
 local cmsgpack = {_NAME = "cmsgpack", _VERSION = "lua-cmsgpack 0.4.0"}
-local NESTING_MAX = 16
-
-local function packed_number(n)
-  if n ~= floor(n) or n >= 2^63 or n < -2^63 then
-    local short = host.float_bytes(">f", n)
-    if short and host.bytes_float(">f", short) == n then return "\202" .. short end
-    return "\203" .. host.float_bytes(">d", n)
-  end
-  if n >= 0 then
-    if n < 128 then return char(n) end
-    if n < 2^8 then return "\204" .. char(n) end
-    if n < 2^16 then return "\205" .. to_bytes(n, 2) end
-    if n < 2^32 then return "\206" .. to_bytes(n, 4) end
-    return "\207" .. to_bytes(n, 8)
-  end
-  if n >= -32 then return char(256 + n) end
-  if n >= -2^7 then return "\208" .. to_bytes(n, 1) end
-  if n >= -2^15 then return "\209" .. to_bytes(n, 2) end
-  if n >= -2^31 then return "\210" .. to_bytes(n, 4) end
-  return "\211" .. to_bytes(n, 8)
-end
-
-local function headed(size, short, short_max, marks)
-  if size <= short_max then return char(short + size) end
-  if marks[1] and size < 2^8 then return char(marks[1], size) end
-  if size < 2^16 then return char(marks[2]) .. to_bytes(size, 2) end
-  return char(marks[3]) .. to_bytes(size, 4)
-end
-
-local function packed(value, depth)
-  local kind = type(value)
-  if kind == "string" then return joined(headed(#value, 0xA0, 31, {0xD9, 0xDA, 0xDB}), value) end
-  if kind == "number" then return packed_number(value) end
-  if kind == "boolean" then return value and "\195" or "\194" end
-  if kind ~= "table" or depth >= NESTING_MAX then return "\192" end
-  local parts, length, count = {}, length_of(value)
-  if length and length == count then
-    for i = 1, length do parts[i] = packed(value[i], depth + 1) end
-    return joined(headed(length, 0x90, 15, {nil, 0xDC, 0xDD}), concat(parts))
-  end
-  for key, item in next, value do parts[#parts + 1] = joined(packed(key, depth + 1), packed(item, depth + 1)) end
-  return joined(headed(#parts, 0x80, 15, {nil, 0xDE, 0xDF}), concat(parts))
-end
 
 function cmsgpack.pack(...)
-  local plain = host.msgpack_packed(...)
-  if plain then return plain end
-  local count, parts = select("#", ...), {}
-  if count == 0 then fail("bad argument #0 to 'pack' (MessagePack pack needs input.)") end
-  for i = 1, count do parts[i] = packed((select(i, ...)), 0) end
-  return concat(parts)
+  local text = host.msgpack_packed(...)
+  if text == "" then fail("bad argument #0 to 'pack' (MessagePack pack needs input.)") end
+  return text or out_of_memory()
 end
 
 local unpacked

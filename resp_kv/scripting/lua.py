@@ -13,7 +13,7 @@ from importlib.resources import files
 
 from resp_kv import REDIS_VERSION
 from resp_kv.scripting.patterns import BadPattern, Interrupted, matches
-from resp_kv.scripting.state import FIRST_STEPS, LuaFailed, ScriptFailed, State, TooMuch, as_text
+from resp_kv.scripting.state import InPlace, LuaFailed, ScriptFailed, State, TooMuch, as_text
 
 log = logging.getLogger("resp_kv.scripts")
 
@@ -124,9 +124,9 @@ class Lua:
         return {
             b"version": self.version, b"clock": time.process_time,
             b"memory_kb_max": MEMORY_BYTES_MAX >> 10, b"no_memory": NO_MEMORY.encode(),
-            b"check": lambda: self.run.check(), b"matches": self.matches, b"setresp": self.setresp,
+            b"look": lambda: self.run.look(), b"matches": InPlace(self.matches), b"setresp": self.setresp,
             b"allows": lambda *words: self.run.allows(list(words)), b"register": self.register,
-            b"log": self.write_log, b"steps": FIRST_STEPS,
+            b"log": self.write_log,
             b"sha1hex": sha1,
             b"band": lambda a, b: int(a) & int(b), b"bor": lambda a, b: int(a) | int(b),
             b"bxor": lambda a, b: int(a) ^ int(b), b"float_bytes": float_bytes, b"bytes_float": bytes_float,

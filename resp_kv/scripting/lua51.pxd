@@ -17,6 +17,7 @@ cdef enum:
 
 ctypedef int (*Function)(lua_State*) noexcept
 ctypedef void (*Hook)(lua_State*, void*) noexcept
+ctypedef const char* (*Reader)(lua_State*, void*, size_t*) noexcept
 ctypedef void* (*Allocator)(void*, void*, size_t, size_t) noexcept
 
 cdef:
@@ -26,6 +27,7 @@ cdef:
     void (*lua_settop)(lua_State*, int) noexcept
     int (*lua_checkstack)(lua_State*, int) noexcept
     int (*lua_type)(lua_State*, int) noexcept
+    const char* (*lua_typename)(lua_State*, int) noexcept
     double (*lua_tonumber)(lua_State*, int) noexcept
     int (*lua_toboolean)(lua_State*, int) noexcept
     const char* (*lua_tolstring)(lua_State*, int, size_t*) noexcept
@@ -54,6 +56,8 @@ cdef:
     void* (*lua_newuserdata)(lua_State*, size_t) noexcept
     void (*lua_call)(lua_State*, int, int) noexcept
     int (*lua_sethook)(lua_State*, Hook, int, int) noexcept
+    int (*lua_gethookcount)(lua_State*) noexcept
+    int (*lua_load)(lua_State*, Reader, void*, const char*) noexcept
     Allocator (*lua_getallocf)(lua_State*, void**) noexcept
     Function (*lua_tocfunction)(lua_State*, int) noexcept
     int (*lua_getmetatable)(lua_State*, int) noexcept

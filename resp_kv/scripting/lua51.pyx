@@ -58,6 +58,8 @@ cdef int bind() except -1:
             (b"lua_next", <size_t>&lua_next), (b"lua_rawequal", <size_t>&lua_rawequal),
             (b"lua_remove", <size_t>&lua_remove), (b"lua_newuserdata", <size_t>&lua_newuserdata),
             (b"lua_call", <size_t>&lua_call), (b"lua_sethook", <size_t>&lua_sethook),
+            (b"lua_gethookcount", <size_t>&lua_gethookcount), (b"lua_load", <size_t>&lua_load),
+            (b"lua_typename", <size_t>&lua_typename),
             (b"lua_getallocf", <size_t>&lua_getallocf), (b"lua_tocfunction", <size_t>&lua_tocfunction),
             (b"lua_getfield", <size_t>&lua_getfield), (b"lua_getmetatable", <size_t>&lua_getmetatable),
             (b"lua_setfield", <size_t>&lua_setfield), (b"lua_concat", <size_t>&lua_concat),

@@ -4,15 +4,17 @@
 
 local host = ...
 local find, match, gmatch, gsub, sub, rep = string.find, string.match, string.gmatch, string.gsub, string.sub, string.rep
+local foreach, foreachi, getmetatable = table.foreach, table.foreachi, getmetatable
 local concat, sort, unpack, pcall, error, type = table.concat, table.sort, unpack, pcall, error, type
 local tonumber, tostring, floor, huge, min = tonumber, tostring, math.floor, math.huge, math.min
-local is_crowded = host.is_crowded
+local is_crowded, is_compiled, is_slow_to_sort = host.is_crowded, host.is_compiled, host.is_slow_to_sort
 
 local STEPS_MAX = 1e6           -- that Lua's own matcher may need at worst: some milliseconds
+local BYTES_MAX = 3e8           -- of a pattern or replacement that it may read in all its steps
 local PATTERN_BYTES_MAX = 1000  -- of those that it gets: it recurses for each item, even on an empty text
+local REPLACEMENT_BYTES_MAX = 100
 local PATTERNS_MAX = 1000       -- that are remembered
 local MATCHES = 10000           -- asked for at once
-local SORTED_AT_ONCE = 10000
 
 local strings, tables = {}, {}
 
@@ -25,27 +27,35 @@ local function passed(name, done, ...)
   error((gsub(problem, "'%?'", "'" .. name .. "'")), 3)
 end
 
--- Patterns -------------------------------------------------------------------------------------------
-
--- The length of a text has this power in the steps that a search may take: each item that repeats tries every length,
--- and without a ^ it begins at every place.
-local powers, known = {}, 0
-local function power_of(pattern)
-  local power = powers[pattern]
-  if not power then
-    local _, repeated = gsub(pattern, "[*+?-]", "")
-    local _, long = gsub(pattern, "%%[b%d]", "")
-    power = repeated + long
-    if power > 0 and sub(pattern, 1, 1) ~= "^" then power = power + 1 end
-    if known == PATTERNS_MAX then powers, known = {}, 0 end
-    powers[pattern], known = power, known + 1
-  end
-  return power
+-- The function, as one of Lua: its instructions are counted when a function of C calls it again and again.
+local function counted(called)
+  if not is_compiled(called) then return called end
+  return function(...) return passed("?", pcall(called, ...)) end
 end
 
+-- Patterns -------------------------------------------------------------------------------------------
+
+-- The longest text for Lua's own matcher. The length has a power in the steps of a search: each item that repeats
+-- tries every length, and unless the search is anchored it begins at every place.
+local function text_bytes_max(pattern, anchored)
+  if #pattern > PATTERN_BYTES_MAX then return -1 end
+  local _, repeated = gsub(pattern, "[*+?-]", "")
+  local _, long = gsub(pattern, "%%[b%d]", "")
+  local steps = BYTES_MAX / (#pattern + 1)
+  if repeated + long > 0 then steps = min(steps, STEPS_MAX) end
+  return steps ^ (1 / (repeated + long + (anchored and 0 or 1))) - 1
+end
+
+local limits, known = {}, 0
 local function may_take_long(text, pattern)
-  return type(text) == "string" and type(pattern) == "string"
-    and (#pattern > PATTERN_BYTES_MAX or (#text + 1) ^ power_of(pattern) > STEPS_MAX)
+  if type(text) ~= "string" or type(pattern) ~= "string" then return false end
+  local limit = limits[pattern]
+  if not limit then
+    limit = text_bytes_max(pattern, sub(pattern, 1, 1) == "^")
+    if known == PATTERNS_MAX then limits, known = {}, 0 end
+    if limit >= 0 then limits[pattern], known = limit, known + 1 end
+  end
+  return #text > limit
 end
 
 -- What patterns.pyx has found: {next place, captures of a match, start, end, start of a capture, its end, ...}.
@@ -88,10 +98,12 @@ local function first(text, pattern, from)
   return found[3] and found
 end
 
+local SPECIAL = "^[^%z]-[%^$*+?.(%[%%-]"         -- without such a character, `find` searches plainly (guards.pyx)
+
 function strings.find(...)
   local text, pattern, from, plain = ...
   if type(text) == "number" then text = tostring(text) end
-  if plain or not may_take_long(text, pattern) or is_refused(from) then
+  if plain or not may_take_long(text, pattern) or is_refused(from) or not find(pattern, SPECIAL) then
     return passed("find", pcall(find, ...))
   end
   local found = first(text, pattern, from)
@@ -111,7 +123,10 @@ end
 function strings.gmatch(...)
   local text, pattern = ...
   if type(text) == "number" then text = tostring(text) end
-  if not may_take_long(text, pattern) then return passed("gmatch", pcall(gmatch, ...)) end
+  local has_caret = type(pattern) == "string" and sub(pattern, 1, 1) == "^"        -- which is no anchor here
+  if not may_take_long(text, has_caret and "%" .. pattern or pattern) then
+    return passed("gmatch", pcall(gmatch, ...))
+  end
   local found, place = {0, 0}, 3
   return function()
     if not found[place] then
@@ -146,8 +161,17 @@ function strings.gsub(...)
   if type(text) == "number" then text = tostring(text) end
   -- Where the text is one of many similar ones, so is the result: `concat` does not search them (interning.pyx).
   local stepwise = may_take_long(text, pattern) or is_crowded(text) and type(pattern) == "string"
-  if not stepwise or not REPLACING[type(new)] or is_refused(left) then return gsub(...) end
-  if type(new) == "number" then new = tostring(new) end
+  local kind = type(new)
+  if kind == "string" and #new > REPLACEMENT_BYTES_MAX and type(text) == "string" and type(pattern) == "string" then
+    -- It is read at each match, and may consist of captures that are empty.
+    stepwise = stepwise or #text * #new > BYTES_MAX and find(new, "%", 1, true)
+  end
+  if not stepwise or not REPLACING[kind] or is_refused(left) then
+    if kind == "function" then return gsub(text, pattern, counted(new), left) end
+    if kind ~= "table" or not getmetatable(new) then return gsub(...) end
+    return gsub(text, pattern, function(key) return new[key] end, left)
+  end
+  if kind == "number" then new = tostring(new) end
   left = tonumber(left) or huge
   local items, anchored = without_anchor(pattern)
   local pieces, copied, count, at = {}, 0, 0, 0
@@ -180,16 +204,20 @@ function strings.rep(...)
   local text, count = ...
   local size, times = #tostring(text), tonumber(count) or 0
   if size * times > host.memory_kb_max * 1024 then error({err = host.no_memory}, 0) end
-  if size == 0 and times > 1 then return passed("rep", pcall(rep, text, 1)) end       -- Lua goes round all the same
+  if size == 0 and times ~= 0 then return passed("rep", pcall(rep, text, 1)) end       -- Lua goes round all the same
   return passed("rep", pcall(rep, ...))
 end
 
+local function is_less(one, other) return one < other end
+
 -- With a function of Lua to compare by, instructions are counted.
 function tables.sort(list, ...)
-  if ... == nil and type(list) == "table" and #list > SORTED_AT_ONCE then
-    return sort(list, function(one, other) return one < other end)
-  end
-  return sort(list, ...)
+  if ... ~= nil then return sort(list, counted((...))) end
+  if is_slow_to_sort(list) then return sort(list, is_less) end
+  return sort(list)
 end
+
+function tables.foreach(items, called) return foreach(items, counted(called)) end
+function tables.foreachi(list, called) return foreachi(list, counted(called)) end
 
 return {string = strings, table = tables}

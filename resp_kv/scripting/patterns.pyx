@@ -8,7 +8,8 @@ patterns.lua decides which of the two runs; tests hold them to the same answers.
 Source: Lua 5.1 reference manual, section 5.4.1. As there a pattern ends at its first zero byte.
 """
 
-from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
+from cpython.buffer cimport PyBUF_SIMPLE, PyBuffer_Release, PyObject_GetBuffer
+from cpython.bytes cimport PyBytes_AS_STRING
 from libc.string cimport memcmp
 
 cdef extern from "<ctype.h>" nogil:
@@ -27,6 +28,7 @@ cdef enum:
     CAPTURES_MAX = 32
     DEPTH_MAX = 200
     STEPS_PER_LOOK = 200_000       # one to two milliseconds
+    COMPARED_PER_STEP = 64         # bytes
     POSITION = -1                  # sizes of captures that are none
     OPEN = -2
     NOWHERE = -1                   # no match
@@ -141,6 +143,7 @@ cdef class Matcher:
         if self.pattern[item] == c"^":
             item += 1
         while True:                    # a ] that comes first is one of the set
+            self.steps += 1
             mark = self.pattern[item]
             if mark == 0:
                 raise BadPattern("malformed pattern (missing ']')")
@@ -164,6 +167,7 @@ cdef class Matcher:
         """The set lies between a [ at `item` and the ] at `last`."""
         cdef bint wanted = True
         cdef const unsigned char* pattern = self.pattern
+        self.steps += last - item
         item += 1
         if pattern[item] == c"^":
             wanted = False
@@ -265,6 +269,7 @@ cdef class Matcher:
         if number < 0 or number >= self.count or self.captures[number].size == OPEN:
             raise BadPattern("invalid capture index")
         there = self.captures[number]
+        self.steps += there.size // COMPARED_PER_STEP
         if there.size == POSITION or there.size > self.text_bytes - at or memcmp(
                 self.text + there.start, self.text + at, there.size) != 0:
             return NOWHERE
@@ -300,7 +305,7 @@ cdef bint is_of_class(unsigned char letter, unsigned char name) noexcept:
     return (inside == 0) == (isupper(name) != 0)
 
 
-def matches(bytes text, bytes pattern, Py_ssize_t at, bint anchored, Py_ssize_t wanted, look):
+def matches(text, bytes pattern, Py_ssize_t at, bint anchored, Py_ssize_t wanted, look):
     """[where the next search begins, how many captures a match has, then for each match: its start and its
     end, start and end of each capture], in bytes from 0 on; the end of a position is -1.
 
@@ -312,7 +317,10 @@ def matches(bytes text, bytes pattern, Py_ssize_t at, bint anchored, Py_ssize_t 
     cdef int i
     cdef Capture capture
     cdef list found = [0, 0]
-    matcher.text, matcher.text_bytes = <const unsigned char*>PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)
+    cdef Py_buffer view
+    PyObject_GetBuffer(text, &view, PyBUF_SIMPLE)
+    matcher.text, matcher.text_bytes = <const unsigned char*>view.buf, view.len
+    PyBuffer_Release(&view)                # the bytes stay, since `text` is read-only
     matcher.pattern, matcher.look = <const unsigned char*>PyBytes_AS_STRING(pattern), look
     while count < wanted and at <= matcher.text_bytes:
         matcher.count = matcher.depth = 0

@@ -8,17 +8,11 @@
 local host, libraries, bounded = ...
 local debug, setfenv, rawget, rawset, rawequal, type, pairs, next = debug, setfenv, rawget, rawset, rawequal, type, pairs, next
 local error, pcall, tostring, select, setmetatable, getmetatable = error, pcall, tostring, select, setmetatable, getmetatable
-local format, sub, find, floor = string.format, string.sub, string.find, math.floor
+local format, sub, find = string.format, string.sub, string.find
 local loadstring, collectgarbage, create, resume = loadstring, collectgarbage, coroutine.create, coroutine.resume
 local concat, unpack, xpcall = table.concat, unpack, xpcall
-local joined = host.joined      -- `..` for strings that may be long and alike (interning.pyx)
 
 local READONLY = "Attempt to modify a readonly table"
-local STEPS = host.steps        -- instructions before the first look at the clock: it says when the next one is due
-local DEPTH_MAX = 1000          -- of tables in a reply
-local REPLY_BYTES_MAX = 64 * 2^20
-local ELEMENT_BYTES = 16        -- counted for each element of a reply, beside its text
-local REPLY_TOO_LARGE = "ERR the reply of a script has at most 64 MB; what it writes was done"
 
 -- Read-only tables ---------------------------------------------------------------------------------
 
@@ -43,27 +37,17 @@ local world = protect(globals, function(_, name)
   error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
 end)
 
--- Instructions are counted, also in coroutines ------------------------------------------------------
+-- Time and memory, also in coroutines (watch.pyx) ---------------------------------------------------
 
 local located                   -- makes of an error what the host is told
 local interruption              -- the last error that the clock has raised
 
 local function look_at_clock()
-  local problem, steps = host.no_memory, 1
-  if not host.no_memory_left() then problem, steps = host.check() end
-  if not problem then
-    debug.sethook(look_at_clock, "", steps)
-  elseif debug.getinfo(2, "f").func ~= located then
-    debug.sethook(look_at_clock, "", 1)                 -- pcall catches it only once
+  local problem = host.no_memory_left() and host.no_memory or host.look()
+  if problem and debug.getinfo(2, "f").func ~= located then
     interruption = {err = problem}
     error(interruption, 0)
   end
-end
-
-local function counted(body)
-  local thread = create(body)
-  debug.sethook(thread, look_at_clock, "", STEPS)
-  return thread
 end
 
 local function passed_on(done, ...)
@@ -142,9 +126,8 @@ for name, functions in next, bounded do
   for inner, own in next, functions do globals[name][inner] = own end
 end
 globals.math.random, globals.math.randomseed = host.random, host.randomseed
-function globals.coroutine.create(body) return counted(body) end
 function globals.coroutine.wrap(body)
-  local thread = counted(body)
+  local thread = create(body)
   return function(...) return passed_on(resume(thread, ...)) end
 end
 
@@ -258,94 +241,6 @@ function redis.set_repl() end
 function redis.breakpoint() return false end
 function redis.debug() end
 
--- Replies --------------------------------------------------------------------------------------------
-
-local encode
-local reply_bytes = 0
-
--- Tables may hold one string or table many times, so a small value can stand for a reply of any size.
-local function charge(size)
-  reply_bytes = reply_bytes + size
-  if reply_bytes > REPLY_BYTES_MAX then error({err = REPLY_TOO_LARGE}, 0) end
-end
-
-local function number(value)
-  if value ~= value or value >= 2^63 or value <= -2^63 then return "-9223372036854775808" end
-  return format("%.0f", value < 0 and 0 - floor(-value) or floor(value) + 0)        -- never -0
-end
-
-local function bulk(text)
-  charge(#text)
-  return joined("$", #text, "\r\n", text, "\r\n")
-end
-
-local function line(mark, text)
-  charge(#text)
-  return mark .. text:gsub("[\r\n]", " ") .. "\r\n"
-end
-
-local function encode_pairs(of, mark, with_values, resp, depth)
-  local items, count = {}, 0
-  for key, value in next, of do
-    count = count + 1
-    items[#items + 1] = encode(key, resp, depth)
-    if with_values then items[#items + 1] = encode(value, resp, depth) end
-  end
-  if resp.client ~= 3 then mark, count = "*", #items end
-  return joined(mark, count, "\r\n", concat(items))
-end
-
-local function encode_table(value, resp, depth)
-  charge(0)
-  if depth > DEPTH_MAX then error({err = "ERR reached lua stack limit"}, 0) end
-  local field = rawget(value, "err")
-  if type(field) == "string" then return line("-", field) end
-  field = rawget(value, "ok")
-  if type(field) == "string" then return line("+", field) end
-  field = rawget(value, "double")
-  if type(field) == "number" then
-    local text = format("%.17g", field)
-    return resp.client == 3 and line(",", text) or bulk(text)
-  end
-  field = rawget(value, "map")
-  if type(field) == "table" then return encode_pairs(field, "%", true, resp, depth + 1) end
-  field = rawget(value, "set")
-  if type(field) == "table" then return encode_pairs(field, "~", false, resp, depth + 1) end
-  field = rawget(value, "big_number")
-  if type(field) == "string" then return resp.client == 3 and line("(", field) or bulk(field) end
-  field = rawget(value, "verbatim_string")
-  if type(field) == "table" and type(rawget(field, "string")) == "string"
-      and type(rawget(field, "format")) == "string" then
-    if resp.client ~= 3 then return bulk(field.string) end
-    local text = sub(field.format .. "   ", 1, 3) .. ":" .. field.string
-    charge(#text)
-    return "=" .. #text .. "\r\n" .. text .. "\r\n"
-  end
-  local items, at = {}, 1
-  field = rawget(value, 1)
-  while field ~= nil do
-    items[at] = encode(field, resp, depth + 1)
-    at = at + 1
-    field = rawget(value, at)
-  end
-  return joined("*", #items, "\r\n", concat(items))
-end
-
-function encode(value, resp, depth)
-  local kind = type(value)
-  reply_bytes = reply_bytes + ELEMENT_BYTES
-  if kind == "string" then return bulk(value) end
-  if kind == "number" then return ":" .. number(value) .. "\r\n" end
-  if kind == "table" then return encode_table(behind[value] or value, resp, depth) end
-  if kind == "boolean" then
-    if resp.script == 3 then
-      return resp.client == 3 and (value and "#t\r\n" or "#f\r\n") or (value and ":1\r\n" or ":0\r\n")
-    end
-    if value then return ":1\r\n" end
-  end
-  return resp.client == 3 and "_\r\n" or "$-1\r\n"
-end
-
 -- What the host calls ----------------------------------------------------------------------------------
 
 function located(problem)
@@ -384,10 +279,5 @@ end
 -- While a library is loaded it may register its functions.
 function api.open_library(open) redis.register_function = open and register_function or nil end
 
-function api.encode(value, client_resp, script_resp)
-  reply_bytes = 0
-  return encode(value, {client = client_resp, script = script_resp}, 1)
-end
-
 -- State.execute runs scripts with the last four.
-return api.compile, api.open_library, globals, look_at_clock, located, api.encode
+return api.compile, api.open_library, globals, look_at_clock, located, behind

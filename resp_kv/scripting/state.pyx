@@ -15,27 +15,33 @@ Source: Lua 5.1 reference manual, section 3.
 
 import logging
 
+from cpython.buffer cimport PyBUF_READ
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.mem cimport PyMem_Free, PyMem_Malloc, PyMem_Realloc
+from cpython.memoryview cimport PyMemoryView_FromMemory
 from libc.stdlib cimport srand
 from resp_kv.resp.parser cimport Arg
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.scripting.building cimport joined, replace_builders
 from resp_kv.scripting.cjson cimport json_decoded, json_encoded
 from resp_kv.scripting.cmsgpack cimport msgpack_packed, msgpack_unpacked
-from resp_kv.scripting.guards cimport install_guards, load_source
+from resp_kv.scripting.guards cimport (
+    install_guards, load_source, tell_whether_compiled, tell_whether_slow_to_sort)
 from resp_kv.scripting.interning cimport Interner, tell_whether_crowded
 from resp_kv.scripting.lua51 cimport (
-    ALL_RESULTS, BOOLEAN, COUNT_MASK, FUNCTION, GLOBALS, NUMBER, REGISTRY, STRING, TABLE, Function, lua_call,
-    lua_checkstack, lua_close, lua_createtable, lua_error, lua_gc, lua_getallocf, lua_getfield, lua_gettop,
+    ALL_RESULTS, BOOLEAN, FUNCTION, GLOBALS, NUMBER, REGISTRY, STRING, TABLE, Function,
+    lua_checkstack, lua_close, lua_createtable, lua_error, lua_gc, lua_getfield, lua_gettop,
     lua_newstate, lua_pcall, lua_pushboolean, lua_pushcclosure, lua_pushlightuserdata, lua_pushlstring,
     lua_pushnil, lua_pushnumber, lua_pushvalue, lua_rawgeti, lua_rawset, lua_rawseti, lua_sethook, lua_settop,
     lua_State, lua_toboolean, lua_tocfunction, lua_tolstring, lua_tonumber, lua_touserdata, lua_type,
     luaL_openlibs, luaL_ref, luaL_unref)
 from resp_kv.scripting.memory cimport Memory
 from resp_kv.scripting.replies cimport ITEM_BYTES, Reading, push_reply
-from resp_kv.scripting.results cimport plain_reply
+from resp_kv.scripting.results cimport ReplyEncoder
+from resp_kv.scripting.watch cimport start_watching, watch_libraries
 from resp_kv.scripting.words cimport NUMBER_BYTES_MAX, Caller, bytes_on, word_at
+
+from resp_kv.scripting.results import ReplyRefused
 
 cdef enum:
     COLLECT = 2
@@ -43,9 +49,7 @@ cdef enum:
     WORDS_ON_STACK = 32
     EXEMPT_FACTOR = 3              # exempt bytes also let garbage grow before and during a collection
     GARBAGE_DIVISOR = 8            # of the memory of scripts: so much garbage may await the next one
-    STEPS = 300                    # instructions of a script before it first looks at the clock
 
-FIRST_STEPS = STEPS
 INTERNAL_ERROR = b"ERR internal error, see the server's log"
 BAD_ARGUMENT = b"ERR Lua redis lib command arguments must be strings or integers"
 log = logging.getLogger("resp_kv.scripts")
@@ -103,6 +107,22 @@ cdef class Native:
     cdef Function function
 
 
+cdef class InPlace:
+    """A function of the host whose first argument is a string that may be long. It gets a view of that string
+    in place of a copy, and must not keep it."""
+
+    cdef readonly object function
+
+    def __init__(self, function):
+        self.function = function
+
+
+cdef object viewed(lua_State* lua, int at):
+    cdef size_t size
+    cdef const char* text = lua_tolstring(lua, at, &size)
+    return PyMemoryView_FromMemory(<char*>text, size, PyBUF_READ)
+
+
 cdef Native native(Function function):
     cdef Native one = Native()
     one.function = function
@@ -125,7 +145,8 @@ cdef class State:
     cdef list functions            # that Lua may call, by number
     cdef readonly dict natives
     cdef public bint resp3         # what replies look like to a script
-    cdef Value globals, hook, error_handler, encoder       # of sandbox.lua
+    cdef Value globals, look, error_handler, behind        # of sandbox.lua
+    cdef ReplyEncoder encoder
     cdef Function random, randomseed                       # Lua's own
     cdef readonly Interner interner
     cdef ReplyBuffer reply         # of the command that a script has just called
@@ -133,7 +154,7 @@ cdef class State:
 
     def __cinit__(self, size_t bytes_max, size_t all_bytes_max, bytes no_memory):
         self.bytes_max, self.no_memory, self.functions = bytes_max, no_memory, []
-        self.given_max = bytes_max
+        self.given_max = self.memory.script_bytes_max = bytes_max
         self.memory.bytes_max, self.memory.unlimited = all_bytes_max, True
         self.memory.state = <void*>self
         self.lua = lua_newstate(allocate, &self.memory)
@@ -145,11 +166,14 @@ cdef class State:
         self.memory.interner = <void*>self.interner
         replace_builders(self.lua)
         install_guards(self.lua)
+        watch_libraries(self.lua)
         self.random = math_function(self.lua, b"random")
         self.randomseed = math_function(self.lua, b"randomseed")
         self.natives = {b"call": native(call_or_fail), b"pcall": native(call_anyway),
                         b"no_memory_left": native(tell_whether_full), b"joined": native(joined),
                         b"is_crowded": native(tell_whether_crowded),
+                        b"is_slow_to_sort": native(tell_whether_slow_to_sort),
+                        b"is_compiled": native(tell_whether_compiled),
                         b"random": native(draw_random), b"randomseed": native(seed_random),
                         b"json_decoded": native(json_decoded), b"json_encoded": native(json_encoded),
                         b"msgpack_packed": native(msgpack_packed),
@@ -166,7 +190,7 @@ cdef class State:
         return self.memory.used
 
     def limit_memory(self, size_t bytes_max, size_t all_bytes_max):
-        self.bytes_max = self.given_max = bytes_max
+        self.bytes_max = self.given_max = self.memory.script_bytes_max = bytes_max
         self.memory.bytes_max = all_bytes_max + EXEMPT_FACTOR * self.exempt_bytes
 
     def exempt(self, size_t exempt_bytes):
@@ -229,9 +253,12 @@ cdef class State:
 
     # -- scripts ------------------------------------------------------------------------------
 
-    def use_sandbox(self, Value globals, Value hook, Value error_handler, Value encoder):
+    def use_sandbox(self, Value globals, Value look, Value error_handler, Value behind):
         """Keep the parts of sandbox.lua that `execute` needs."""
-        self.globals, self.hook, self.error_handler, self.encoder = globals, hook, error_handler, encoder
+        self.globals, self.look, self.error_handler, self.behind = globals, look, error_handler, behind
+        self.memory.look_place = look.place
+        self.encoder = ReplyEncoder()
+        self.encoder.attach(self.lua, behind.place)
 
     def execute(self, run, Value function not None, list keys, list argv, int resp, bint of_library):
         """Run a script, or a function of a library, and return its encoded reply. Raises ScriptFailed."""
@@ -249,11 +276,13 @@ cdef class State:
             if not of_library:
                 self.set_keys_and_argv(base + 3, base + 4)
             self.call_limited(2, base + 1)
-            reply = plain_reply(lua, resp == 3, self.resp3)
-            return self.any_reply(resp, base + 1) if reply is None else reply
+            return self.encoder.encode(resp == 3, self.resp3)
+        except ReplyRefused as refusal:
+            raise ScriptFailed(refusal.args[0] or as_text(run.look())) from None
         except TooMuch:
             raise ScriptFailed(self.no_memory.decode()) from None
         finally:
+            lua_sethook(lua, NULL, 0, 0)
             lua_settop(lua, base)
             lua_pushnil(lua)
             self.set_keys_and_argv(base + 1, base + 1)
@@ -277,11 +306,10 @@ cdef class State:
         """Call a function within the limits of time and memory, for one result. Raises ScriptFailed."""
         cdef lua_State* lua = self.lua
         cdef int failed
-        lua_sethook(lua, look_at_clock, COUNT_MASK, STEPS)
+        start_watching(lua)
         self.memory.unlimited = False
         failed = lua_pcall(lua, arguments, 1, handler_at)
         self.memory.unlimited = True
-        lua_sethook(lua, NULL, 0, 0)
         if not failed:
             return 0
         if lua_type(lua, -1) != TABLE:         # not even the handler could run: memory was at its end
@@ -297,15 +325,6 @@ cdef class State:
         value = self.taken(self.lua, -1)
         lua_settop(self.lua, -2)
         return value
-
-    cdef object any_reply(self, int resp, int handler_at):
-        """Encode the value on top of the stack in Lua. Raises ScriptFailed."""
-        lua_rawgeti(self.lua, REGISTRY, self.encoder.place)
-        lua_pushvalue(self.lua, -2)
-        lua_pushnumber(self.lua, resp)
-        lua_pushnumber(self.lua, 3 if self.resp3 else 2)
-        self.call_limited(3, handler_at)
-        return self.taken(self.lua, -1)
 
     cdef void seed(self) noexcept:
         """Seed the generator behind math.random, which costs more than most scripts: so only on demand."""
@@ -366,7 +385,7 @@ cdef class State:
                 lua_rawset(lua, -3)
         elif kind is Value:
             lua_rawgeti(lua, REGISTRY, (<Value>value).place)
-        elif callable(value) or kind is Native:
+        elif callable(value) or kind is Native or kind is InPlace:
             self.push_function(lua, value)
         else:
             raise TypeError(f"no value for Lua: {kind.__name__}")
@@ -439,11 +458,14 @@ cdef class State:
 
     cdef int run_function(self, lua_State* lua) except -1:
         """The number of its results, which are on the stack, or ERROR."""
-        cdef int i
+        cdef int i, count = lua_gettop(lua)
         if self.is_full() or bytes_on(lua) > self.given_max:
             return self.push_error(lua, self.no_memory)
         function = self.functions[<int>lua_tonumber(lua, GLOBALS - 2)]
-        value = function(*[self.taken(lua, i) for i in range(1, lua_gettop(lua) + 1)])
+        if type(function) is InPlace:
+            value = function.function(viewed(lua, 1), *[self.taken(lua, i) for i in range(2, count + 1)])
+        else:
+            value = function(*[self.taken(lua, i) for i in range(1, count + 1)])
         self.given = 0
         if type(value) is not tuple:
             value = (value,)
@@ -489,14 +511,6 @@ cdef int call_function(lua_State* lua) noexcept:
 cdef int tell_whether_full(lua_State* lua) noexcept:
     lua_pushboolean(lua, (<State>lua_touserdata(lua, GLOBALS - 1)).is_full())
     return 1
-
-
-cdef void look_at_clock(lua_State* lua, void* event) noexcept:
-    """The first hook of a script. The one in sandbox.lua, which it calls, takes its place."""
-    cdef void* memory
-    lua_getallocf(lua, &memory)
-    lua_rawgeti(lua, REGISTRY, (<State>(<Memory*>memory).state).hook.place)
-    lua_call(lua, 0, 0)
 
 
 cdef Function math_function(lua_State* lua, const char* name) noexcept:

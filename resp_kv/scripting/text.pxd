@@ -4,16 +4,14 @@ Lua may leave these functions with an error, where memory is at its end: they ho
 memory but Lua's own and one buffer that is kept.
 """
 
-from libc.math cimport floor
 from libc.stdlib cimport realloc
 from libc.string cimport memcpy
 from resp_kv.scripting.interning cimport push_string
-from resp_kv.scripting.lua51 cimport (
-    NUMBER, lua_next, lua_pushnil, lua_settop, lua_State, lua_tonumber, lua_type)
+from resp_kv.scripting.lua51 cimport lua_State
 
 cdef enum:
     DEPTH_MAX = 100                # of tables
-    TEXT_BYTES_MAX = 16 << 20
+    TEXT_BYTES_MAX = 16 << 20      # of a buffer that is kept
 
 
 cdef struct Text:                  # that is being read
@@ -25,6 +23,7 @@ cdef struct Buffer:
     char* start
     size_t size
     size_t capacity
+    size_t bytes_max
 
 
 cdef inline char* room(Buffer* written, size_t more) noexcept:
@@ -32,8 +31,8 @@ cdef inline char* room(Buffer* written, size_t more) noexcept:
     cdef size_t capacity
     cdef char* larger
     if written.size + more >= written.capacity:
-        capacity = 2 * (written.size + more) + 1024
-        if capacity > TEXT_BYTES_MAX:
+        capacity = min(2 * (written.size + more) + 1024, written.bytes_max + 1)
+        if written.size + more > written.bytes_max:
             return NULL
         larger = <char*>realloc(written.start, capacity)
         if larger == NULL:
@@ -57,19 +56,3 @@ cdef inline int returned(lua_State* lua, Buffer* written, bint done) noexcept:
         return 0
     push_string(lua, written.start, written.size)
     return 1
-
-
-cdef inline int length_at(lua_State* lua, int at) noexcept:
-    """Of a table that has keys from 1 on and no others; 0: it has others, or none; -1: it has gaps."""
-    cdef double greatest = 0, key
-    cdef int count = 0
-    lua_pushnil(lua)
-    while lua_next(lua, at):
-        lua_settop(lua, -2)
-        key = lua_tonumber(lua, -1) if lua_type(lua, -1) == NUMBER else 0
-        if key < 1 or key != floor(key):
-            lua_settop(lua, -2)
-            return 0
-        greatest = max(greatest, key)
-        count += 1
-    return count if greatest == count else -1

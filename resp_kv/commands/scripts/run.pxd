@@ -30,7 +30,7 @@ cdef class Run(Caller):
     cdef public str refuses_all         # the error in which every command ends, or None
     cdef list rights                    # of a restricted user
     cdef bint commands_seeded           # the generator that SPOP and its like draw from
-    cdef uint64_t began_ns, looked_ns, steps
+    cdef uint64_t began_ns, looked_ns
     cdef int prepare(self, Call home, Traffic traffic, bint read_only, slots, name) except -1
     cdef int dispatch(self, Command row, Py_ssize_t room) except -1
     cdef int run_handler(self, Command row, Py_ssize_t room) except -1

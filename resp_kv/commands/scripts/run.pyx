@@ -19,7 +19,6 @@ from cluster.storage.store cimport Store
 from cluster.versions.causal import LateContext
 
 from cpython.object cimport PyObject_TypeCheck, PyTypeObject
-from libc.stdint cimport uint64_t
 from resp_kv.commands.call cimport MUST_WAIT, word, words
 from resp_kv.commands.index cimport CommandIndex
 from resp_kv.commands.row cimport ONE_KEY, Command
@@ -42,8 +41,6 @@ from resp_kv.resp.values import NO_REPLY
 
 cdef enum:
     LOOK_NS = 1_000_000             # between two looks at the clock, about
-    STEPS_FIRST = 300
-    STEPS_MAX = 100_000
 
 KILLED = b"ERR Error running script: Script killed by user with SCRIPT KILL."
 READ_ONLY = "ERR Write commands are not allowed from read-only scripts."
@@ -94,7 +91,6 @@ cdef class Run(Caller):
             self.report = None if self.instant is None else self.node.observers.report
         self.rights = home.user.selectors if client.restricted else None
         self.began_ns = self.looked_ns = monotonic_ns()
-        self.steps = STEPS_FIRST
         return 0
 
     def seed(self):
@@ -295,17 +291,6 @@ cdef class Run(Caller):
         if is_overdue:
             self.node.host.serve_while_busy()
         return KILLED if self.killed else None
-
-    def check(self):
-        """Now and then while it runs: (None or why it ends, instructions of Lua until the next time).
-
-        A single one may take a nanosecond, or join texts of many megabytes: the first ones tell."""
-        cdef uint64_t took_ns = monotonic_ns() - self.looked_ns
-        if took_ns > 2 * LOOK_NS:
-            self.steps = max(1, self.steps * LOOK_NS // took_ns)
-        elif took_ns < LOOK_NS // 2:
-            self.steps = min(STEPS_MAX, 4 * self.steps)
-        return self.look(), self.steps
 
     def register(self, *_):
         return "ERR redis.register_function can only be called on FUNCTION LOAD command"

@@ -16,7 +16,7 @@ VALUES = ["1", "-0", "-0.5", "-3.9", "2^53", "2^63", "-2^63", "2^63 - 1024", "0/
 
 @pytest.mark.parametrize("client_resp", [2, 3])
 @pytest.mark.parametrize("script_resp", [2, 3])
-def test_plain_replies_are_those_of_the_encoder_in_lua(rig, client_resp, script_resp):
+def test_a_value_has_the_same_reply_inside_an_array(rig, client_resp, script_resp):
     rig.send("HELLO", client_resp)
     for value in VALUES:
         plain, general = [rig.send("EVAL", f"redis.setresp({script_resp}) return {form}", 0) for form in (

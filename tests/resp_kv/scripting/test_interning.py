@@ -58,7 +58,7 @@ def test_strings_that_are_not_kept_are_collected(rig):
     ("cjson.encode({i, pad})", 1),
     ("cjson.decode(cjson.encode(table.concat({i, pad})))", 3),
     ("cjson.decode(cjson.encode(table.concat({i, '\\n', pad})))", 3),
-    ("cjson.encode({[0] = table.concat({i, pad})})", 5),            # the encoder in Lua
+    ("cjson.encode({[0] = table.concat({i, pad})})", 2),
     ("cmsgpack.pack(i, pad)", 1),
     ("cmsgpack.unpack(cmsgpack.pack(table.concat({i, pad})))", 3),
     ("struct.unpack('s', struct.pack('s', table.concat({i, pad})))", 5),
@@ -77,11 +77,11 @@ def test_strings_that_libraries_build_do_not_search_their_chain(rig, expression,
     assert 54 * strings * count < visits < 75 * (strings + 1) * count
 
 
-def test_a_reply_that_is_encoded_in_lua_does_not_search_chains(rig):
+def test_a_reply_makes_no_strings_in_lua(rig):
     count = 1000
     reply = rig.run("EVAL", "return setmetatable(ARGV, {})", 0, *values(count))
     assert reply == [value.encode() for value in values(count)]
-    assert 60 * count < scripts_of(rig.node).lua.state.interner.visits < 100 * count
+    assert scripts_of(rig.node).lua.state.interner.visits < 20 * count
 
 
 def test_built_strings_equal_those_of_the_operator(rig):

@@ -1,4 +1,4 @@
-"""cjson and cmsgpack have one way for what is plain and one for everything: both have to say the same."""
+"""cjson and cmsgpack have one way to read what is plain and one for everything: both must say the same."""
 
 import json
 import random
@@ -34,8 +34,7 @@ def compare(rig):
     lua = scripts_of(rig.node).lua
     lua.run = type("Run", (), {"look": staticmethod(lambda: None)})()
     host = lua.functions()
-    general = host | dict.fromkeys(
-        [b"json_encoded", b"json_decoded", b"msgpack_packed", b"msgpack_unpacked"], lambda *_: ())
+    general = host | dict.fromkeys([b"json_decoded", b"msgpack_unpacked"], lambda *_: ())
     own, other = [lua.state.invoke(lua.state.load(source_of("libraries.lua"), b"=own"), functions)[0]
                   for functions in (host, general)]
     function, = lua.state.invoke(lua.state.load(COMPARE.encode(), b"=compare"), own, other)

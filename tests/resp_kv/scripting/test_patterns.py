@@ -42,7 +42,7 @@ def twins(rig):
     may take long."""
     lua = scripts_of(rig.node).lua
     lua.run = type("Run", (), {"look": staticmethod(lambda: None)})()
-    source = source_of("patterns.lua").replace(b"STEPS_MAX = 1e6", b"STEPS_MAX = 0")
+    source = source_of("patterns.lua").replace(b"PATTERN_BYTES_MAX = 1000", b"PATTERN_BYTES_MAX = -1")
     own, = lua.state.invoke(lua.state.load(source, b"=own"), lua.functions())
 
     def compared(text):

@@ -9,9 +9,9 @@ The node that a client talks to looks, and nobody after it: a coordinator runs w
 refused is in ACL LOG, with the client it was refused to.
 """
 
-from resp_kv.commands.connections.client import line_of
+from resp_kv.commands.connections.client_lines import line_of
 from resp_kv.errors import CommandError
-from resp_kv.users.user import CHANNEL, COMMAND, KEY
+from resp_kv.users.rights import CHANNEL, COMMAND, KEY
 
 REASONS = {COMMAND: "command", KEY: "key", CHANNEL: "channel"}
 RULES_CHANGED = ("NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC "

@@ -12,6 +12,7 @@ import re
 
 _ESCAPES = {"n": b"\n", "r": b"\r", "t": b"\t", "b": b"\b", "a": b"\a"}
 _BLANKS = " \t\r\n\v\f\0"
+_BARE = re.compile(f"[^{_BLANKS}\"']*")
 _DOUBLE = re.compile(r'"((?:[^"\\]|\\.)*)"(?=[\s\0]|$)', re.DOTALL)
 _SINGLE = re.compile(r"'((?:[^'\\]|\\'|\\(?!'))*)'(?=[\s\0]|$)", re.DOTALL)
 _ESCAPE = re.compile(r"\\x([0-9a-fA-F]{2})|\\(.)", re.DOTALL)
@@ -24,6 +25,8 @@ class UnbalancedQuotes(ValueError):
 
 def split_words(line: str) -> list[str]:
     """The words of one line; raises UnbalancedQuotes."""
+    if '"' not in line and "'" not in line:
+        return list(filter(None, _BARE.findall(line)))
     words = []
     at = 0
     while True:
@@ -43,16 +46,14 @@ def quoted(word: str) -> str:
 
 
 def _next_word(line, at):
-    word = ""
-    while at < len(line) and line[at] not in _BLANKS:
-        if line[at] == '"':
-            match = _closed(_DOUBLE, line, at)
-            return word + _unescaped(match[1]), match.end()
-        if line[at] == "'":
-            match = _closed(_SINGLE, line, at)
-            return word + match[1].replace("\\'", "'"), match.end()
-        word += line[at]
-        at += 1
+    bare = _BARE.match(line, at)
+    word, at = bare[0], bare.end()
+    if line.startswith('"', at):
+        match = _closed(_DOUBLE, line, at)
+        return word + _unescaped(match[1]), match.end()
+    if line.startswith("'", at):
+        match = _closed(_SINGLE, line, at)
+        return word + match[1].replace("\\'", "'"), match.end()
     return word, at
 
 

@@ -43,7 +43,7 @@ class Catalogue:
         for row in self.rows():
             for category in row.acl_categories:
                 found[category[1:].encode()].append(row)
-        return found
+        return {name: numbers_of(rows) for name, rows in found.items()}
 
     def lacks(self, name):
         """Whether it is a command or @category that only Redis or Valkey has, unlike a typing error."""
@@ -64,8 +64,13 @@ class Catalogue:
         return row
 
     def in_category(self, name):
-        """The rows of a category. Raises RuleError."""
+        """The numbers of a category's commands, and of their subcommands. Raises RuleError."""
         try:
             return self.of_category[name.lower()]
         except KeyError:
             raise RuleError(UNKNOWN) from None
+
+
+def numbers_of(rows):
+    """Return the numbers of these commands and of their subcommands."""
+    return [one.number for row in rows for one in (row, *row.subcommands.values())]

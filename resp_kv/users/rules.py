@@ -9,8 +9,11 @@
 They count in the order in which they stand. Texts are bytes, as clients send them.
 """
 
+import re
+
 from resp_kv.config.words import quoted
 
+BLANK = re.compile(rb"[\s\0]")
 SYNTAX = "Syntax error"
 UNKNOWN = "Unknown command or category name in ACL"
 
@@ -21,27 +24,29 @@ class RuleError(ValueError):
 
 def has_blanks(text):
     """Names and patterns with blanks could not be told apart in a file."""
-    return any(byte in b" \t\n\v\f\r\0" for byte in text)
+    return BLANK.search(text) is not None
 
 
 def merged(words):
     """Rules in parentheses are one word, however many they came in."""
-    whole, opened = [], None
+    whole, opened = [], []
     for word in words:
-        if opened is not None:
-            whole[-1] += b" " + word
-        else:
+        if not opened and not word.startswith(b"("):
             whole.append(word)
-            opened = word if word.startswith(b"(") else None
+            continue
+        opened.append(word)
         if word.endswith(b")"):
-            opened = None
-    if opened is not None:
-        raise RuleError(f"Unmatched parenthesis in acl selector starting at '{shown(opened)}'.")
+            whole.append(b" ".join(opened))
+            opened = []
+    if opened:
+        raise RuleError(f"Unmatched parenthesis in acl selector starting at '{shown(opened[0])}'.")
     return whole
 
 
 def in_file(text):
     """Words as they stand where quotes have a meaning."""
+    if b'"' not in text and b"'" not in text:
+        return text
     return b" ".join([as_word(word) if b'"' in word or b"'" in word else word for word in text.split(b" ")])
 
 

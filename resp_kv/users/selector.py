@@ -5,11 +5,13 @@ one makes idle: `+config|get +config` is `+config`.
 """
 
 from resp_kv.config.words import UnbalancedQuotes, split_words
+from resp_kv.users.catalogue import numbers_of
 from resp_kv.users.rights import READ, WRITE, Rights
 from resp_kv.users.rules import SYNTAX, RuleError, has_blanks, shown
 
 ALIASES = {b"allkeys": b"~*", b"allchannels": b"&*", b"allcommands": b"+@all", b"nocommands": b"-@all"}
-LETTERS = {b"r": READ, b"w": WRITE}
+GRANTS = {b"": READ | WRITE, b"%r": READ, b"%w": WRITE, b"%rw": READ | WRITE, b"%wr": READ | WRITE}
+LETTERS = {READ: b"%R", WRITE: b"%W"}
 IDLE = ("Adding a pattern after the * pattern (or the '{0}' flag) is not valid and does not have any effect. "
         "Try '{1}' to start with an empty list of {2}")
 IDLE_KEY = IDLE.format("allkeys", "resetkeys", "patterns")
@@ -20,18 +22,24 @@ NO_DATABASES = "Users cannot be limited to some databases; key patterns apply to
 
 class Selector(Rights):
     """`future`: whether commands that a later version brings are allowed. `first_words`: what may stand
-    behind commands that are not allowed otherwise, as in `+select|0`, by the number of the command."""
+    behind commands that are not allowed otherwise, as in `+select|0`, by the number of the command.
+
+    Adding a rule looks at no other: `rules` is {name: + or -} in their order, `rules_below` has the names
+    with a bar by their command, `key_places` the place of each pattern in `keys`."""
 
     def __init__(self, catalogue, all_channels):
         super().__init__(bytearray(catalogue.size), all_channels)
         self.catalogue = catalogue
-        self.future, self.rules, self.first_words = False, [], {}
+        self.future, self.rules, self.first_words = False, {}, {}
+        self.rules_below, self.key_places, self.channel_set = {}, {}, set()
 
     def copy(self):
         same = Selector(self.catalogue, self.all_channels)
         same.commands, same.all_keys = bytearray(self.commands), self.all_keys
         same.keys, same.channels = list(self.keys), list(self.channels)
-        same.future, same.rules = self.future, list(self.rules)
+        same.future, same.rules = self.future, dict(self.rules)
+        same.key_places, same.channel_set = dict(self.key_places), set(self.channel_set)
+        same.rules_below = {command: set(names) for command, names in self.rules_below.items()}
         same.first_words = {number: set(words) for number, words in self.first_words.items()}
         return same
 
@@ -42,7 +50,8 @@ class Selector(Rights):
     @property
     def reads_all(self):
         """Whether any key may be read, whatever its name."""
-        return self.all_keys or any(pattern == b"*" and granted & READ for pattern, granted in self.keys)
+        place = self.key_places.get(b"*")
+        return self.all_keys or (place is not None and bool(self.keys[place][1] & READ))
 
     def allows_first_word(self, number, words):
         return len(words) > 1 and words[1].lower() in self.first_words.get(number, ())
@@ -54,12 +63,13 @@ class Selector(Rights):
         lower = rule.lower()
         lower = ALIASES.get(lower, lower)
         if lower in (b"+@all", b"-@all"):
-            self.future, self.rules, self.first_words = lower[:1] == b"+", [], {}
+            self.future, self.rules, self.first_words = lower[:1] == b"+", {}, {}
+            self.rules_below = {}
             self.commands = bytearray([self.future]) * self.catalogue.size
         elif lower in (b"~*", b"resetkeys"):
-            self.all_keys, self.keys = lower == b"~*", []
+            self.all_keys, self.keys, self.key_places = lower == b"~*", [], {}
         elif lower in (b"&*", b"resetchannels"):
-            self.all_channels, self.channels = lower == b"&*", []
+            self.all_channels, self.channels, self.channel_set = lower == b"&*", [], set()
         elif lower[:1] in (b"+", b"-"):
             self.choose(lower[:1], lower[1:])
         elif lower[:1] in (b"~", b"%"):
@@ -74,20 +84,28 @@ class Selector(Rights):
     def choose(self, sign, name):
         """Allow (+) or forbid (-) a command, or all of a category."""
         if self.catalogue.lacks(name):
-            rows = []
+            numbers = ()
         elif name.startswith(b"@"):
-            rows = self.catalogue.in_category(name[1:])
+            numbers = self.catalogue.in_category(name[1:])
         elif sign == b"+" and b"|" in name:
-            rows = self.with_first_word(name)
+            numbers = numbers_of(self.with_first_word(name))
         else:
-            rows = [self.catalogue.find(name)]
-        for row in rows:
-            self.first_words.pop(row.number, None)
-            for one in (row, *row.subcommands.values()):
-                self.commands[one.number] = sign == b"+"
-        self.rules = [rule for rule in self.rules
-                      if rule[1:] != name and not rule[1:].startswith(name + b"|")]
-        self.rules.append(sign + name)
+            numbers = numbers_of([self.catalogue.find(name)])
+        commands, is_allowed = self.commands, sign == b"+"
+        for number in numbers:
+            commands[number] = is_allowed
+        for number in self.first_words.keys() & numbers if self.first_words else ():
+            del self.first_words[number]
+        self.note_rule(sign, name)
+
+    def note_rule(self, sign, name):
+        """Put a rule last, and drop those that it makes idle."""
+        for idle in (name, *self.rules_below.pop(name, ())):
+            self.rules.pop(idle, None)
+        self.rules[name] = sign
+        command, bar, _ = name.partition(b"|")
+        if bar:
+            self.rules_below.setdefault(command, set()).add(name)
 
     def with_first_word(self, name):
         """The row of `config|get`; none for `select|0`, which is noted here."""
@@ -106,30 +124,33 @@ class Selector(Rights):
         if self.all_keys:
             raise RuleError(IDLE_KEY)
         letters, _, pattern = rule.partition(b"~")
-        wanted = [LETTERS.get(letters[at:at + 1].lower()) for at in range(1, len(letters))]
-        is_odd = None in wanted or len(set(wanted)) < len(wanted) or (letters and not wanted)
-        if is_odd or has_blanks(pattern):
+        granted = GRANTS.get(letters.lower())
+        if granted is None or has_blanks(pattern):
             raise RuleError(SYNTAX)
-        granted = sum(wanted) or READ | WRITE
-        for at, (known, before) in enumerate(self.keys):
-            if known == pattern:
-                self.keys[at] = (pattern, before | granted)
-                return
-        self.keys.append((pattern, granted))
+        place = self.key_places.setdefault(pattern, len(self.keys))
+        if place == len(self.keys):
+            self.keys.append((pattern, granted))
+        else:
+            self.keys[place] = (pattern, self.keys[place][1] | granted)
 
     def add_channel(self, pattern):
         if self.all_channels:
             raise RuleError(IDLE_CHANNEL)
         if has_blanks(pattern):
             raise RuleError(SYNTAX)
-        if pattern not in self.channels:
+        if pattern not in self.channel_set:
+            self.channel_set.add(pattern)
             self.channels.append(pattern)
 
     # -- the same as text ---------------------------------------------------------------------
 
     @property
+    def command_words(self):
+        return [b"+@all" if self.future else b"-@all", *[sign + name for name, sign in self.rules.items()]]
+
+    @property
     def command_rules(self):
-        return b" ".join([b"+@all" if self.future else b"-@all", *self.rules])
+        return b" ".join(self.command_words)
 
     @property
     def key_rules(self):
@@ -143,8 +164,7 @@ class Selector(Rights):
     def words(self):
         """Rules that make this selector out of a new one."""
         reset = [] if self.all_channels else [b"resetchannels"]
-        return [*self.key_rules.split(), *reset, *self.channel_rules.split(),
-                b"+@all" if self.future else b"-@all", *self.rules]
+        return [*self.key_rules.split(), *reset, *self.channel_rules.split(), *self.command_words]
 
     def __bytes__(self):
         return b" ".join(self.words)
@@ -152,7 +172,7 @@ class Selector(Rights):
 
 def key_rule(pattern, granted):
     """(`~*` would mean that nothing may follow it.)"""
-    letters = {READ: b"%R", WRITE: b"%W"}.get(granted, b"%RW" if pattern == b"*" else b"")
+    letters = LETTERS.get(granted, b"%RW" if pattern == b"*" else b"")
     return letters + b"~" + pattern
 
 

@@ -6,15 +6,16 @@ A password is there as its SHA-256 in 64 hexadecimal digits, from the moment in 
 import hashlib
 import hmac
 import re
+from functools import cached_property
 from typing import NamedTuple
 
+from resp_kv.users.rights import refusal_by
 from resp_kv.users.rules import RuleError, in_file
 from resp_kv.users.selector import Selector, within_parentheses
 
 HASH = re.compile(rb"[0-9a-f]{64}")
 BAD_HASH = "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters"
 NO_SUCH_PASSWORD = "The password you are trying to remove from the user does not exist"
-COMMAND, KEY, CHANNEL = 1, 2, 3      # what is forbidden; of several selectors the greatest counts
 
 
 class Denial(NamedTuple):
@@ -36,7 +37,7 @@ class User:
     def __init__(self, name, catalogue, all_channels):
         self.name, self.catalogue, self.all_channels = name, catalogue, all_channels
         self.enabled = self.any_password = self.is_trusted = False
-        self.passwords = []
+        self.passwords = {}                # an ordered set
         self.selectors = [Selector(catalogue, all_channels())]
 
     def copy(self):
@@ -47,15 +48,21 @@ class User:
     def take(self, other):
         """Become what `other` is, but for the name."""
         self.enabled, self.any_password, self.is_trusted = other.enabled, other.any_password, other.is_trusted
-        self.passwords = list(other.passwords)
-        self.selectors = [selector.copy() for selector in other.selectors]
+        self.forget_derived()
+        self.passwords = dict(other.passwords)
+        self.selectors = [other.selectors[0].copy(), *other.selectors[1:]]     # rules change only the first
+
+    def forget_derived(self):
+        """The rules change, and with them what every login and every script asks for."""
+        vars(self).pop("restricted", None)
+        vars(self).pop("to_send", None)
 
     @property
     def is_open(self):
         """Whether nobody has to log in as this user."""
         return self.enabled and self.any_password
 
-    @property
+    @cached_property
     def restricted(self):
         return not any(selector.allows_all for selector in self.selectors)
 
@@ -73,37 +80,30 @@ class User:
 
     def denial(self, row, words):
         """None: it may run this command. Else why not."""
-        denials, keys = [], row.accesses(words)
-        for selector in self.selectors:
-            denial = denial_by(selector, row, words, keys)
-            if denial is None:
-                return None
-            denials.append(denial)
-        return max(denials, key=lambda denial: denial[:2])
+        refusal = refusal_by(self.selectors, row, words)
+        return None if refusal is None else Denial(*refusal)
 
     def reads_all(self, row, words):
         """Whether a selector allows this command and to read any key beside."""
-        keys = row.accesses(words)
-        return any(denial_by(selector, row, words, keys) is None and selector.reads_all
-                   for selector in self.selectors)
+        return refusal_by([one for one in self.selectors if one.reads_all], row, words) is None
 
     # -- rules --------------------------------------------------------------------------------
 
     def apply(self, rule):
         """Raises RuleError."""
+        self.forget_derived()
         action = PLAIN.get(rule.lower())
         if action is not None:
             action(self)
         elif rule[:1] in (b">", b"#"):
             digest = digest_in(rule)
             self.any_password = False
-            if digest not in self.passwords:
-                self.passwords.append(digest)
+            self.passwords[digest] = None
         elif rule[:1] in (b"<", b"!"):
             digest = digest_in(rule)
             if digest not in self.passwords:
                 raise RuleError(NO_SUCH_PASSWORD)
-            self.passwords.remove(digest)
+            del self.passwords[digest]
         elif rule[:1] == b"(" and rule[-1:] == b")":
             self.selectors.append(within_parentheses(self.catalogue, self.all_channels(), rule))
         elif rule:
@@ -116,7 +116,7 @@ class User:
         self.is_trusted = trusted
 
     def drop_passwords(self, any_password):
-        self.any_password, self.passwords = any_password, []
+        self.any_password, self.passwords = any_password, {}
 
     def drop_selectors(self):
         del self.selectors[1:]
@@ -145,7 +145,7 @@ class User:
         """Rules that make this user out of a new one."""
         return b" ".join([*self.login_rules, *self.rights_rules])
 
-    @property
+    @cached_property
     def to_send(self):
         """Name and rights, for another node that runs a script of this user."""
         return b" ".join([self.name, *self.rights_rules])
@@ -171,17 +171,3 @@ def digest_in(rule):
     if not HASH.fullmatch(rule[1:]):
         raise RuleError(BAD_HASH)
     return rule[1:]
-
-
-def denial_by(selector, row, words, keys):
-    """Why one selector does not allow a command; None: it does."""
-    if not (row.no_auth or selector.runs(row.number) or selector.allows_first_word(row.number, words)):
-        return Denial(COMMAND)
-    for place, (key, need) in enumerate(keys):
-        if not selector.opens(key, need):
-            return Denial(KEY, place, key)
-    if row.channels is not None:
-        for place, channel in enumerate(words[row.channels]):
-            if not selector.hears(channel, row.name == "psubscribe"):
-                return Denial(CHANNEL, place, channel)
-    return None

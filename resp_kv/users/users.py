@@ -4,7 +4,7 @@ They come from the lines `user` of the configuration, or from the file that `acl
 belong to the user `default`, who always exists; the directive requirepass is its password.
 """
 
-from collections import deque
+from collections import OrderedDict, defaultdict
 
 from resp_kv.config import user_lines
 from resp_kv.errors import CommandError
@@ -31,7 +31,7 @@ class Users:
         self.config, self.clients, self.read = config, clients, read
         self.catalogue, self.refusals = Catalogue(commands), Refusals(config)
         self.foreign = {}               # of other nodes: text -> User
-        self.removed_elsewhere = deque(maxlen=REMOVALS_MAX)        # (name, hash of a password)
+        self.removed_elsewhere = OrderedDict()     # of (name, hash of a password), the oldest first
         self.loaded_text = b""          # of the aclfile, when it was last loaded
         self.default = self.first_default()
         self.by_name = {DEFAULT: self.default}
@@ -94,8 +94,8 @@ class Users:
     def clients_of(self, user):
         return [client for client in self.clients.values() if client.user is user]
 
-    def disconnect(self, user):
-        for client in self.clients_of(user):
+    def disconnect(self, user, clients=None):
+        for client in self.clients_of(user) if clients is None else clients:
             client.user, client.authenticated = self.default, False
             client.kill()
 
@@ -128,7 +128,7 @@ class Users:
                 raise UsersError(f"Error in ACL SETUSER modifier '{shown(rule)}': {error}") from None
         self.check_bus(self.by_name | {name: wanted})
         for removal in repeated:
-            self.removed_elsewhere.remove(removal)
+            del self.removed_elsewhere[removal]
         if user is None:
             self.by_name[name] = wanted
         else:
@@ -150,23 +150,33 @@ class Users:
             wanted.apply(rule)
         user = self.by_name.setdefault(name, wanted)
         if user is not wanted:
-            self.removed_elsewhere += [(name, one) for one in user.passwords if one not in wanted.passwords]
+            self.note_removals(user, wanted)
             if is_late and not wanted.accepts_all_of(user):
                 self.revoke_logins(user)
             self.become(user, wanted)
 
-    def become(self, user, wanted):
+    def note_removals(self, user: User, wanted: User) -> None:
+        for digest in user.passwords:
+            if digest not in wanted.passwords:
+                self.removed_elsewhere[user.name, digest] = None
+        while len(self.removed_elsewhere) > REMOVALS_MAX:
+            self.removed_elsewhere.popitem(last=False)
+
+    def become(self, user, wanted, clients=None):
         """Give a user other rules, and tell its connections. Where nobody has to log in any more, those who
-        have not are in."""
-        self.end_listening(user, wanted)
+        have not are in. `clients` are those connections, if the caller knows them."""
+        clients = self.clients_of(user) if clients is None else clients
+        self.end_listening(user, wanted, clients)
         user.take(wanted)
-        for client in self.clients_of(user):
+        for client in clients:
+            if client.closed:
+                continue
             client.user = user
             client.node.waiting.rights_changed(client)
             if user is self.default and user.is_open:
                 client.authenticated = True
 
-    def end_listening(self, user, wanted):
+    def end_listening(self, user, wanted, clients):
         """Disconnect those who listen to what their user loses."""
         if any(selector.all_channels for selector in wanted.selectors):
             return
@@ -174,7 +184,7 @@ class Users:
         if all(not selector.all_channels and kept.issuperset(selector.channels)
                for selector in user.selectors):
             return
-        for client in self.clients_of(user):
+        for client in clients:
             if client.subscriptions and not hears_all(wanted, client.subscriptions.names):
                 client.kill()
 
@@ -218,11 +228,17 @@ class Users:
 
     def replace(self, users):
         users = {DEFAULT: self.first_default()} | users
+        connected = defaultdict(list)
+        for client in self.clients.values():
+            connected[client.user].append(client)
         for name in self.by_name.keys() - users.keys():
-            self.delete(name)
+            user = self.by_name.pop(name)
+            self.disconnect(user, connected[user])
+            connected[self.default] += [client for client in connected[user] if not client.closed]
         for name, wanted in users.items():
-            if self.by_name.setdefault(name, wanted) is not wanted:
-                self.become(self.by_name[name], wanted)
+            user = self.by_name.setdefault(name, wanted)
+            if user is not wanted:
+                self.become(user, wanted, connected[user])
 
     @property
     def lines(self):

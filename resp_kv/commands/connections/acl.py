@@ -81,7 +81,7 @@ def getuser(client, args):
     if user is None:
         return None
     first, *others = map(rules_of, user.selectors)
-    return {"flags": set(user.flags), "passwords": user.passwords, **first, "selectors": others}
+    return {"flags": set(user.flags), "passwords": list(user.passwords), **first, "selectors": others}
 
 
 def rules_of(selector):

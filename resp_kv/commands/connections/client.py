@@ -1,21 +1,18 @@
 """CLIENT: what a connection knows of itself, and what an operator may do to others.
 
-The lines of LIST and INFO have Redis's fields in Redis's order, because monitoring tools cut them
-apart. The rows that act on other clients are in client_control.py, client-side caching in tracking.py.
+The lines of LIST and INFO are written in client_lines.pyx. The rows that act on other clients are in
+client_control.py, client-side caching in tracking.py.
 """
 
 from functools import partial
 
-from cluster.quorum.levels import text_of
+from resp_kv.commands.connections.client_lines import line_of, lines_with_levels
 from resp_kv.commands.other_nodes import for_their_clients
 from resp_kv.commands.parsing import check_attribute, integer
 from resp_kv.commands.portions import portions
 from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.table import arg, command, container
 from resp_kv.errors import CommandError, SyntaxFault
-from resp_kv.messages.channels import PATTERN, PLAIN, SHARD
-from resp_kv.node.consistency import consistency_of
-from resp_kv.printable import printable
 from resp_kv.resp.values import NO_REPLY, OK, Verbatim
 
 container("client", group="connection", since="2.4.0", complexity="Depends on subcommand.",
@@ -31,7 +28,7 @@ TYPE_ARGUMENTS = [
     arg("replica", "pure-token", "REPLICA", since="5.0.0"),
     arg("pubsub", "pure-token", "PUBSUB"),
 ]
-LISTED_AT_ONCE = 100          # clients between two pauses of LIST
+LISTED_AT_ONCE = 400          # clients between two pauses of LIST
 ON_OFF = arg("enabled", "oneof",
              args=[arg("on", "pure-token", "ON"), arg("off", "pure-token", "OFF")])
 
@@ -102,8 +99,7 @@ def client_list(client, args):
     for others in portions(listed(client, args), LISTED_AT_ONCE):
         if lines:
             yield
-        lines += [budget.charge(line_of(other) + levels_of(other) + b"\n")
-                  for other in others if not other.closed]
+        lines.append(budget.charge(lines_with_levels(client.node, others)))
     for reply in (yield from for_their_clients(client, args)):
         lines.append(budget.charge(reply.partition(b"\r\n")[2][:-2]))
     return Verbatim(b"".join(lines))
@@ -136,59 +132,8 @@ def type_given(word):
         raise CommandError(f"ERR Unknown client type '{shown}'") from None
 
 
-def line_of(client):
-    node = client.node
-    queued = client.transaction.count if client.transaction is not None else -1
-    tracker = node.observers.tracking.trackers.get(client)
-    listens_to = client.subscriptions.names if client.subscriptions is not None else {}
-    total_bytes = node.client_totals.bytes_of_one(client.has_tls) + client.buffer_bytes
-    fields = (
-        ("id", client.id), ("addr", client.addr), ("laddr", client.laddr), ("fd", client.fd),
-        ("name", client.name), ("age", age_s(client)),
-        ("idle", max(0, node.monotonic_ms - client.last_used_ms) // 1000), ("flags", marks(client)),
-        ("db", client.db), ("sub", len(listens_to.get(PLAIN, ()))),
-        ("psub", len(listens_to.get(PATTERN, ()))), ("ssub", len(listens_to.get(SHARD, ()))),
-        ("multi", queued), ("watch", len(client.watched)),
-        ("qbuf", client.query_buffer_bytes),
-        ("qbuf-free", max(0, client.query_buffer_capacity - client.query_buffer_bytes)),
-        ("argv-mem", client.argument_bytes), ("multi-mem", client.multi_bytes),
-        ("rbs", client.output_capacity),
-        ("rbp", client.output_bytes), ("obl", client.output_bytes), ("oll", 0), ("omem", 0),
-        ("tot-mem", total_bytes), ("events", "rw" if client.output_bytes else "r"),
-        ("cmd", client.last_command or "NULL"), ("user", client.user.name),
-        ("redir", -1 if tracker is None else tracker.redirect),
-        ("resp", client.resp), ("lib-name", client.lib_name), ("lib-ver", client.lib_ver),
-    )
-    return b" ".join(name.encode() + b"=" + as_bytes(value) for name, value in fields)
-
-
-def levels_of(client):
-    """Return the fields that CLIENT LIST adds. CLIENT INFO lacks them, since some releases of go-redis
-    refuse one with a field that they do not know."""
-    applying = consistency_of(client)
-    return f" read-level={text_of(applying.read_level)} write-level={text_of(applying.write_level)}".encode()
-
-
 def age_s(client):
     return max(0, client.node.monotonic_ms - client.created_ms) // 1000
-
-
-def as_bytes(value):
-    return value if isinstance(value, bytes) else printable(value, " ").encode()
-
-
-def marks(client):
-    """Redis's letters for the state of a connection."""
-    transaction = client.transaction
-    tracker = client.node.observers.tracking.trackers.get(client)
-    letters = "".join(letter for letter, holds in (
-        ("O", client in client.node.observers.monitors.clients), ("P", bool(client.subscriptions)),
-        ("x", transaction is not None), ("b", client.blocked), ("t", tracker is not None),
-        ("R", tracker is not None and tracker.broken), ("B", tracker is not None and tracker.broadcast),
-        ("r", client.readonly), ("e", client.no_evict), ("T", client.no_touch),
-        ("U", client.addr.endswith(":0")),
-    ) if holds)
-    return letters or "N"
 
 
 @own_command(

@@ -2,7 +2,7 @@
 
 from functools import partial
 
-from resp_kv.commands.connections.client import TYPE_ARGUMENTS, age_s, type_given, type_of
+from resp_kv.commands.connections.client import TYPE_ARGUMENTS, type_given, type_of
 from resp_kv.commands.help import help_command, wrong_subcommand
 from resp_kv.commands.other_nodes import for_their_clients
 from resp_kv.commands.parsing import INT64_MAX, integer, integer_or_none
@@ -107,8 +107,7 @@ def known_user(client, word):
 
 def kill_matching(client, filters, skip_me):
     """How many were killed; the caller goes last, after its reply."""
-    doomed = [other for other in client.node.clients.values()
-              if not (skip_me and other is client) and matches(other, filters)]
+    doomed = [other for other in matching(client.node, filters) if not (skip_me and other is client)]
     for other in doomed:
         if other is client:
             other.close_after_reply()
@@ -117,13 +116,23 @@ def kill_matching(client, filters, skip_me):
     return len(doomed)
 
 
-def matches(client, filters):
-    actual = {
-        "id": client.id, "type": type_of(client), "user": client.user.name,
-        "addr": client.addr.encode(), "laddr": client.laddr.encode(),
-    }
-    return all(age_s(client) >= wanted if what == "maxage" else actual[what] == wanted
-               for what, wanted in filters.items())
+def matching(node, filters):
+    """Return the clients that pass every filter."""
+    clients = node.clients.values()
+    if "id" in filters:
+        clients = [node.clients[filters["id"]]] if filters["id"] in node.clients else []
+    if "addr" in filters:
+        clients = [other for other in clients if other.addr.encode() == filters["addr"]]
+    if "laddr" in filters:
+        clients = [other for other in clients if other.laddr.encode() == filters["laddr"]]
+    if "user" in filters:
+        clients = [other for other in clients if other.user.name == filters["user"]]
+    if "type" in filters:
+        clients = [other for other in clients if type_of(other) == filters["type"]]
+    if "maxage" in filters:
+        latest_ms = node.monotonic_ms - 1000 * filters["maxage"]
+        clients = [other for other in clients if other.created_ms <= latest_ms]
+    return clients
 
 
 @admin_command(

@@ -28,7 +28,7 @@ def steps(rig, client, *words, between=lambda: None):
 
 @pytest.mark.parametrize(("words", "expected"), [
     (("WATCH", *KEYS), 9), (("WATCH", "a"), 0), (("CONFIG", "GET", *KEYS), 999), (("CONFIG", "GET", "*"), 0),
-    (("CLIENT", "LIST"), 4), (("CLIENT", "LIST", "ID", *[1] * 10_000), 99)],
+    (("CLIENT", "LIST"), 1), (("CLIENT", "LIST", "ID", *[1] * 10_000), 24)],
     ids=lambda value: str(value)[:30])
 def test_others_go_first(rig, words, expected):
     for _ in range(499):
@@ -53,13 +53,13 @@ def test_a_key_that_changes_while_watch_goes_on(rig):
 
 
 def test_a_client_that_leaves_while_it_is_listed(rig):
-    others = [rig.new_client() for _ in range(300)]
+    others = [rig.new_client() for _ in range(500)]
 
     def leave():
         others[-1].connection.closed = True
 
     _, reply = steps(rig, rig.client, "CLIENT", "LIST", between=leave)
-    assert len(reply.splitlines()) == 300
+    assert len(reply.splitlines()) == 500
 
 
 @pytest.mark.parametrize("operation", ["AND", "OR", "XOR"])

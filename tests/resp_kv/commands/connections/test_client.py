@@ -1,3 +1,4 @@
+import sys
 
 import pytest
 
@@ -90,3 +91,28 @@ def test_help_is_made_of_the_rows(rig):
     assert b"SETNAME <connection-name>" in lines
     assert b"PAUSE <timeout> [WRITE|ALL]" in lines
     assert rig.send("CLIENT", "HELP").startswith(b"*%d\r\n+CLIENT" % len(lines))
+
+
+def test_list_and_kill_call_no_python_function_for_each_client(rig):
+    for _ in range(1000):
+        rig.new_client()
+    calls = []
+    sys.setprofile(lambda frame, event, _: event == "call" and calls.append(frame.f_code.co_name))
+    try:
+        listed = rig.run("CLIENT", "LIST")
+        killed = [rig.run("CLIENT", "KILL", *words) for words in (["ID", 5000], ["ADDR", "a:1"])]
+    finally:
+        sys.setprofile(None)
+    assert listed.count(b"\n") == 1001 and killed == [0, 0]
+    assert len(calls) < 1000
+
+
+def test_list_shows_the_levels_of_each_connection(rig):
+    rig.run("ACL", "SETUSER", "reports", "on", "nopass", "+@all")
+    rig.run("CONFIG", "SET", "user-consistency", "reports WRITE ALL")
+    rig.new_client().run("KV.CONSISTENCY", "READ", "ONE")
+    rig.new_client().run("AUTH", "reports", "any")
+    rig.new_client()
+    shown = map(parsed, rig.run("CLIENT", "LIST").splitlines())
+    assert [(line["read-level"], line["write-level"]) for line in shown] == [
+        ("QUORUM", "QUORUM"), ("ONE", "QUORUM"), ("QUORUM", "ALL"), ("QUORUM", "QUORUM")]

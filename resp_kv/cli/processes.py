@@ -36,6 +36,7 @@ from resp_kv.shell.logs import open_again
 from resp_kv.shell.processes.start import RECORD_VARIABLE, new_record, place
 from resp_kv.shell.sizing.cgroups import cpu_quota
 from resp_kv.shell.sizing.limits import PROCESSES_VARIABLE
+from resp_kv.shell.supervisor import GroupStart
 from resp_kv.shell.tls import FILES
 
 log = logging.getLogger("resp_kv.processes")
@@ -93,13 +94,14 @@ def run(config, count):
     record = new_record(config, set(changes(config, folder, count, count)))
     processes = [Process(config, folder, number, count, record) for number in range(1, count + 1)
                  if not has_left(place(folder, number))]
+    group_start = GroupStart()
     with Signals(lambda: reopen(processes)) as signals:
         log.info("%d processes share port %d", len(processes), config.get("port"))
         pidfile.write(config.path_of("pidfile"))
         for process in processes:
-            process.start()
+            process.start(group_start)
         try:
-            return watch(processes, signals)
+            return watch(processes, signals, group_start)
         finally:
             stop(processes, signals)
             if config.get("pidfile"):
@@ -122,22 +124,24 @@ def wait_until_unused(folder, count):
         time.sleep(AGAIN_S)
 
 
-def watch(processes, signals):
+def watch(processes, signals, group_start):
     while not signals.asked:
         now_s = time.monotonic()
         for process in processes:
             if process.pidfd is None and process.due_s <= now_s:
-                process.start()
+                process.start(group_start)
+        group_start.report_if_ready(None if one.pidfd is None else one.child.pid for one in processes)
         waits = [process.due_s - now_s for process in processes if process.pidfd is None]
         for process in signals.wait([process for process in processes if process.pidfd is not None],
-                                    min(waits, default=None)):
+                                    min(waits, default=None), group_start.readers):
             status = process.end()
             if has_left(process.folder):
                 log.warning("process %d has left the cluster", process.number)
                 processes.remove(process)
             elif status == 0:
                 return 0                 # somebody said SHUTDOWN
-            elif not process.was_ready and status > 0:
+            elif status > 0 and (not process.was_ready
+                                 or group_start.is_hopeless_after(process.number, len(processes))):
                 return status            # it has said why
             else:
                 log.warning("process %d %s, and is started again", process.number, how_it_ended(status))
@@ -186,10 +190,11 @@ class Process:
         """Return whether this release can open its folder. It may refuse one of an older cluster."""
         return (self.folder / "node.json").exists() and not is_older(self.folder)
 
-    def start(self):
+    def start(self, group_start):
         self.child = subprocess.Popen([*PROGRAM, "-", "--dir", str(self.folder)], stdin=subprocess.PIPE,
-                                      env=self.environment, start_new_session=True,
-                                      pass_fds=[self.record.descriptor], preexec_fn=prepare_child)
+                                      env=group_start.environment(self.environment), start_new_session=True,
+                                      pass_fds=[self.record.descriptor, *group_start.writers],
+                                      preexec_fn=prepare_child)
         with self.child.stdin as settings:
             settings.write(self.settings.encode("utf-8", "surrogateescape"))
         self.pidfd, self.began_s = pidfd_open(self.child.pid), time.monotonic()

@@ -47,10 +47,12 @@ class Signals:
     def _note(self, number, frame):
         self.asked += 1
 
-    def wait(self, nodes, seconds=None):
-        """Until a signal comes, one of the nodes ends, or the time is over; the ended nodes."""
+    def wait(self, nodes, seconds=None, readers=()):
+        """Until a signal comes, one of the nodes ends, one of the `readers` has input, or the time is over;
+        the ended nodes."""
         with selectors.DefaultSelector() as selector:
-            selector.register(self.reader, selectors.EVENT_READ)
+            for reader in (self.reader, *readers):
+                selector.register(reader, selectors.EVENT_READ)
             for node in nodes:
                 selector.register(node.pidfd, selectors.EVENT_READ, node)
             ready = [key.data for key, _ in selector.select(seconds)]

@@ -95,7 +95,7 @@ REFUSED = {
                            "(docs/security.md)"),
     "replicaof": (("", "no one"), NO_REDIS_REPLICA),
     "socket-mark-id": (("0",), "sockets are not marked"),
-    "supervised": (("no", "auto"), "systemd is not told when the server is ready; take Type=exec"),
+    "supervised": (("no", "auto", "systemd"), "only systemd is told when the server is ready"),
     "syslog-enabled": (("no",), "log lines go to standard output or to logfile, not to syslog"),
     "tls-auth-clients-user": (("off",), "a certificate logs nobody in; clients send AUTH"),
     "tls-ciphersuites": (("",), "those of TLS 1.3 are chosen by OpenSSL; tls-ciphers has those of TLS 1.2"),

@@ -37,7 +37,7 @@ from resp_kv.node.cluster_view import GONE
 from resp_kv.node.node import Node
 from resp_kv.node.stats import RATE_SAMPLES
 from resp_kv.resp.spool import spool_into
-from resp_kv.shell import early_signals, pidfile
+from resp_kv.shell import early_signals, pidfile, supervisor
 from resp_kv.shell.dead_data.estimator import Estimator
 from resp_kv.shell.dead_data.pressure import Pressure
 from resp_kv.shell.dead_data.reclamation import Reclamation
@@ -170,6 +170,7 @@ class Server:
             raise CannotStart(f"cannot restore the changes of users: {error}") from None
         self.old_dumps.find()
         self.listen()
+        shared_doors = self.open_port("shared-port") if supervisor.is_watcher_waiting() else []
         if self.cluster is not None:
             self.cluster.listen()
         self.answer_as_sentinel()
@@ -199,7 +200,8 @@ class Server:
         self.background.step_soon()
         self.loop.call_later(json_libraries.DELAY_S, json_libraries.libraries)
         if self.config.get("shared-port"):
-            self.start(self.share_port())
+            self.start(self.share_port(shared_doors))
+        supervisor.report_ready()
         await self.stopping.wait()
         await self.stop()
         return self.status
@@ -377,14 +379,17 @@ class Server:
         self.signals.follow([group.changed_signal], lambda _: self.node.host.call_later(0, group.tick))
         group.begin()
 
-    async def share_port(self):
-        """When this node is ready: others serve the port meanwhile. Not for ever, if they do not come up."""
+    async def share_port(self, listening):
+        """When this node is ready: others serve the port meanwhile. Not for ever, if they do not come up.
+
+        Where systemd waits for the port, it is `listening` already, and the kernel holds its clients."""
         end_s = self.loop.time() + READY_S_MAX
-        while self.cluster is not None and (self.why_not_serving() or (
-                self.node.cluster.slots_unserved and self.loop.time() < end_s)):
+        while self.cluster is not None and (self.why_not_serving() or self.node.cluster.slots_unserved):
+            if self.loop.time() >= end_s and (listening or not self.why_not_serving()):
+                break
             await asyncio.sleep(READY_LOOK_S)
         try:
-            self.listen_on_port("shared-port")
+            self.accept_on(listening or self.open_port("shared-port"), "shared-port")
         except CannotStart as error:
             log.error("%s", error)
             self.status = 1
@@ -397,19 +402,30 @@ class Server:
             log.error("certificates stay as they are: %s", error)
 
     def listen_on_port(self, directive):
+        self.accept_on(self.open_port(directive), directive)
+
+    def open_port(self, directive):
+        """Return its listening sockets, one for each address. Raises CannotStart."""
         is_derived = directive == "cluster-client-port"
         port = cluster_client_port(self.config.get) if is_derived else self.config.get(directive)
-        backlog = self.config.get("tcp-backlog")
-        has_tls = speaks_tls(self.config.get, directive)
+        sockets = []
         for address in self.config.get("bind") if port else ():
             sock = bound(address, port, directive)
             if sock is None:
                 continue
             host = sock.getsockname()[0]
             try:
-                self.listen_on(sock, backlog, self.tls if has_tls else None, directive)
+                self.listen_on(sock, self.config.get("tcp-backlog"))
             except OSError as error:
                 raise cannot_listen(error, host, port, directive) from None
+            sockets.append(sock)
+        return sockets
+
+    def accept_on(self, sockets, directive):
+        has_tls = speaks_tls(self.config.get, directive)
+        for sock in sockets:
+            host, port = sock.getsockname()[:2]
+            self.add_door(sock, self.tls if has_tls else None, directive)
             log.info("ready to accept %s on %s port %d%s", CLIENTS_AT.get(directive, "clients"), host, port,
                      " with TLS" if has_tls else "")
 
@@ -505,10 +521,12 @@ class Server:
             return "waits for other nodes to learn the users"
         return "" if self.clock.agreed else "waits for other nodes to learn the time"
 
-    def listen_on(self, sock, backlog, tls=None, directive=None):
+    def listen_on(self, sock, backlog):
         set_client_options(sock, self.config.get("tcp-keepalive"))
         sock.listen(backlog)
         sock.setblocking(False)
+
+    def add_door(self, sock, tls=None, directive=None):
         if self.doors is None:
             self.driver.listeners.add(sock, tls, directive)
             return
@@ -544,6 +562,7 @@ class Server:
         if mode:
             os.chmod(path, mode)
         self.listen_on(sock, backlog)
+        self.add_door(sock)
 
     # -- regular work -------------------------------------------------------------------------
 

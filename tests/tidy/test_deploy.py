@@ -43,6 +43,12 @@ def test_the_unit_of_systemd(tmp_path):
     assert "resp-kv.service" not in done.stderr, done.stderr
 
 
+def test_the_unit_waits_for_a_long_start_and_never_gives_up():
+    text = (ROOT / "deploy" / "systemd" / "resp-kv.service").read_text()
+    unit, service = (set(section.splitlines()) for section in text.split("[Service]"))
+    assert "StartLimitIntervalSec=0" in unit and {"Type=notify", "TimeoutStartSec=infinity"} <= service
+
+
 def promtool(*words):
     if shutil.which("promtool") is None:
         pytest.skip("promtool is not installed")

@@ -5,8 +5,8 @@ password is passed beside it. Earlier releases took a password as it was written
 the decoded one second. They also took a folder with an @, which cannot always be told from a password with
 a /. Errors then show nothing of what precedes the @.
 
-A cache in front, as in simplecache::s3://BUCKET, is left out. A backup passes each file once, so a cache would
-only fill the local disk, and `--verify` would read the copy in place of what is stored.
+A cache in front, as in simplecache::s3://BUCKET, is left out. A backup passes each file once, so a cache
+would only fill the local disk, and `--verify` would read the copy in place of what is stored.
 """
 
 import re

@@ -32,6 +32,7 @@ from engine.files.disk import Disk
 from engine.files.file_names import LOCK
 from resp_kv import __version__
 from resp_kv.config.addresses import speaks_tls
+from resp_kv.shell import supervisor
 from resp_kv.shell.cluster.announcing import seeds_of
 from resp_kv.shell.cluster.early_link import EarlyLink
 from resp_kv.shell.cluster.handshake import TWO_WAYS, Identity, OlderCluster, Refusal
@@ -118,6 +119,7 @@ class RollCall:
                 if sentence != told:
                     told = sentence
                     log.warning("%s", sentence)
+                    supervisor.report_ready()      # the other members may be started only after this one
             await asyncio.sleep(PAUSE_S / 4)
 
     def refuse_older(self) -> None:

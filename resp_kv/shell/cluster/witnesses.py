@@ -26,6 +26,7 @@ from cluster.repair.format import (
     decode_message,
     encode_known,
 )
+from resp_kv.shell import supervisor
 from resp_kv.shell.cluster.handshake import Greeting, Identity, Refusal
 from resp_kv.shell.durable_file import read_file
 from resp_kv.shell.identity import Identity as StoredIdentity
@@ -70,6 +71,7 @@ def await_whole_replicas(config: Any, tls: Any, damage: str) -> bool:
             log.error("%s. This node waits until the other replicas are whole, and then sets its data "
                       "aside: %s. If they do not come back, see `resp-kv check %s --salvage`",
                       damage, "; ".join(missing), directory)
+            supervisor.report_ready()      # the other replicas may be started only after this one
         time.sleep(PAUSE_S)
 
 

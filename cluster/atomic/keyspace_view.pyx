@@ -16,14 +16,14 @@ from cluster.collections.expiring_hash import StoredHash, copy_summary
 from cluster.collections.hash import Hash
 from cluster.collections.list cimport end_position
 from cluster.commits.leader cimport VERSION_BYTES
-from cluster.errors import NeedsDisk, StoreError, WrongType
+from cluster.errors import KeyTooLong, NeedsDisk, StoreError, WrongType
 from cluster.placement.keys import named_in
 from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, WHOLE, encode_key
 from cluster.quorum.plan cimport Plan
 from cluster.requests.coordinator cimport Coordinator
 from cluster.storage cimport limits
 from cluster.storage.store cimport ABSENT, FOUND, PENDING
-from cluster.storage.limits import LENGTH_MAX
+from cluster.storage.limits import LENGTH_MAX, check_collection_key
 from cluster.quorum.levels import SERIAL, BadLevel, implies, text_of
 from cluster.versions.causal import LateContext
 from cluster.versions.editing cimport Edit, edited_head
@@ -99,7 +99,7 @@ cdef class KeyspaceView(Database):
                 memcmp(<char*>stored + PREFIX_BYTES, key, key_bytes) == 0):
             return stored
         if key_bytes > KEY_BYTES_MAX:
-            raise StoreError(f"ERR a key has at most {KEY_BYTES_MAX} bytes, not {key_bytes}")
+            raise KeyTooLong("a key", KEY_BYTES_MAX)
         stored = PyBytes_FromStringAndSize(NULL, PREFIX_BYTES + key_bytes)
         encode_key(<uint8_t*><char*>stored, self.database, <const uint8_t*>key, <uint32_t>key_bytes)
         self.last_key, self.last_stored = None, stored
@@ -289,6 +289,7 @@ cdef class KeyspaceView(Database):
             exempt = len(record.value) > self.view.pair_bytes_max
             self.put(key, record.value, record.deadline_ms, exempt=exempt)
             return
+        check_collection_key(len(key))
         self.view.note_overwrite(self.stored(key))
         transfer = record.stored, record.head, self.stored(key), record.deadline_ms
         if not record.head.spread or not (
@@ -417,6 +418,7 @@ cdef class KeyspaceView(Database):
         if not items:
             self.delete(key)
             return
+        check_collection_key(len(key))
         view, stored = self.view, self.stored(key)
         view.note_overwrite(stored)
         state = view.state(stored)
@@ -450,12 +452,10 @@ cdef class KeyspaceView(Database):
         return max(0, plan.mine) + 10 * (1 + plan.since % 9)
 
     cpdef check_items(self, bytes key, dict changes):
-        cdef bytes subkey, value
-        cdef Py_ssize_t size = 0
-        for subkey, value in changes.items():
+        cdef Py_ssize_t size = limits.check_items(len(key), changes, self.view.pair_bytes_max)
+        for value in changes.values():
             if value is not None:
-                limits.check_pair(len(key), len(subkey) + len(value), self.view.pair_bytes_max)
-                size += len(key) + len(subkey) + len(value) + VERSION_BYTES
+                size += len(key) + VERSION_BYTES
         self.view.count_written(size)
 
     cpdef check_size(self, Py_ssize_t key_bytes, value_bytes):

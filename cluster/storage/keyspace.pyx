@@ -16,7 +16,7 @@ What commands may ask of a Keyspace is declared in database.pyx, for the keyspac
 from cluster.collections.expiring_hash import StoredHash, copy_summary
 from cluster.collections.hash import Hash
 from cluster.versions.causal import Copy, observe
-from cluster.errors import NeedsDisk, StoreError, WrongType
+from cluster.errors import KeyTooLong, NeedsDisk, StoreError, WrongType
 from cluster.versions.head import (
     change_alone, create_alone, decode_head, expire_alone, has_fields_ended, is_field_due, key_deadline_ms,
     packed_bytes, restamp_alone, spread_alone, summarize_alone, summary_of)
@@ -26,7 +26,7 @@ from cluster.versions.state import blind as blind_state
 from cluster.placement.keys import run_of, stored_key
 from cluster.quorum import levels
 from cluster.storage import key_pages
-from cluster.storage.limits import LENGTH_MAX
+from cluster.storage.limits import LENGTH_MAX, check_collection_key
 from cluster.storage.residents import location_of, point_to
 from cluster.collections.collection cimport Collection
 from cluster.collections.expiring_hash cimport ExpiringHash, expiring_hash
@@ -131,6 +131,8 @@ cdef class Keyspace(Database):
 
     cdef int store_row(self, const char* key, Py_ssize_t key_bytes, const Row* row) except -1:
         cdef Shared shared = self.shared
+        if key_bytes > KEY_BYTES_MAX:      # it would not fit into `shared.stored`
+            raise KeyTooLong("a key", KEY_BYTES_MAX)
         cdef uint32_t size = encode_key(
             shared.stored, self.database, <const uint8_t*>key, <uint32_t>key_bytes)
         shared.writes += 1
@@ -260,6 +262,7 @@ cdef class Keyspace(Database):
         if record.type == "string":
             return self.put(key, record.value, record.deadline_ms,
                             exempt=len(record.value) > self.shared.pair_bytes_max)
+        check_collection_key(len(key))
         cdef Head head = head_of(record)
         if head.spread and moves:
             move_large(self, key, self.shared.residents.at(location_of(head)), record.deadline_ms)
@@ -558,7 +561,7 @@ cdef class Keyspace(Database):
 def write_large(Keyspace keyspace, bytes key, bytes tag, items, uint64_t deadline_ms):
     """Write (subkey, value) pairs as a new large collection, and yield after each portion. It replaces what
     is there by one write of the head, at the end."""
-    limits.check_items(len(key), {}, 0)
+    check_collection_key(len(key))
     cdef Head head = new_head(keyspace, tag, deadline_ms)
     cdef Resident resident = keyspace.shared.residents.create(stored_key(keyspace.database, key), tag)
     try:
@@ -579,7 +582,6 @@ cdef int copy_large(Keyspace keyspace, bytes key, Resident source, uint64_t dead
 
 cdef int move_large(Keyspace keyspace, bytes key, Resident resident, uint64_t deadline_ms) except -1:
     """The records stay where they are, and the new head points to them."""
-    limits.check_items(len(key), {}, 0)
     keyspace.shared.set_aside(4, 4 * (len(key) + len(resident.prefix)) + HEADS_BYTES)
     resident.move_to(stored_key(keyspace.database, key))
     return store_large_head(keyspace, key, new_head(keyspace, resident.kind.tag, deadline_ms), resident)

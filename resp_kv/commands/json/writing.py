@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
+from cluster.storage.limits import check_collection_key
 from resp_kv.commands.json.access import (
     OPTIONAL_PATH,
     PATH,
@@ -150,6 +151,7 @@ def _triplets(request: Request) -> list[tuple[int, Path, bytes]]:
 @checked_before_scattering("json.mset")
 def check_triplets(client: Any, args: list[bytes]) -> None:
     for index, _, text in _triplets(Request(client, args)):
+        check_collection_key(len(args[index]))
         client.keyspace.check_size(len(args[index]), len(text))
 
 

@@ -11,6 +11,7 @@ from resp_kv.commands.call cimport (
 from resp_kv.commands.ordered cimport clamp_range, count_at, write_bytes, write_text
 
 from cluster.errors import WrongType
+from cluster.storage.limits import check_collection_key
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import NULL_ARRAY
 
@@ -107,6 +108,7 @@ cpdef bytes move_value(Database keyspace, bytes source, bytes target, bint from_
         taking = open_list(keyspace, target, len(target))
         taking.detach()
     cdef Element element = giving.at(0 if from_left else length - 1)
+    check_collection_key(len(target))
     keyspace.check_pair(len(target), element.value.end - element.value.at)
     cdef bytes value = giving.pop(from_left)
     taking.push(value, to_left)

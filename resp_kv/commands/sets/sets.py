@@ -1,6 +1,7 @@
 """Sets of strings. A set that has lost its last member is gone. Compiled bodies: bodies.pyx."""
 
 from cluster.collections.set import Set
+from cluster.storage.limits import check_collection_key
 from resp_kv.commands import elements
 from resp_kv.commands.limits import check_pair
 from resp_kv.commands.sets import bodies
@@ -69,6 +70,7 @@ def smove(client, args):
         return int(member in giving)
     if member not in giving:
         return 0
+    check_collection_key(len(target))
     check_pair(client, target, len(member))
     giving.remove(member)
     if taking.add(member):

@@ -13,12 +13,13 @@ from libc.stdint cimport int64_t
 from resp_kv.resp.numbers cimport parse_integer
 from resp_kv.commands.row cimport KEYLESS, ONE_KEY, SCAN, SCATTER, SCRIPT, TWO_DATABASES
 
+from cluster.errors import KeyTooLong
 from cluster.quorum.failure import refusal
 from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError
 from resp_kv.messages.observers import places_in
 
-KEY_TOO_LONG = f"ERR a key has at most {KEY_BYTES_MAX} bytes"
+KEY_TOO_LONG = KeyTooLong("a key", KEY_BYTES_MAX).text
 
 cdef dict rows_by_spelling = {}        # the names that clients have used, in upper or lower case
 

@@ -90,7 +90,8 @@ def test_pairs_that_are_too_large_store_nothing(nodes):
 def test_keys_that_are_too_long(nodes):
     client = nodes.clients[1]
     for words in (["GET"], ["INCR"], ["DEL"], ["EXISTS"]):
-        assert str(client.run(*words, "k" * 65_530)) == "ERR a key has at most 65529 bytes"
+        assert str(client.run(*words, "k" * 65_530)) == (
+            "ERR a key has at most 65529 bytes; nothing was stored")
 
 
 def test_swapdb_and_flushes(nodes):

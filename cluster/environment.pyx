@@ -67,6 +67,9 @@ cdef class Environment:
         """The part of the time since it was asked last in which this node's loop worked or wanted to."""
         return 0.0
 
+    def signal_busy(self, int work):
+        """Tell the other nodes that this one is busy, as its signal's thread would (bus/work.pyx)."""
+
     def cpu_ms(self):
         """The processor time that this node's loop has used so far."""
         return 0

@@ -33,6 +33,7 @@ cdef class Execution(Proposer):
     cdef object failure, reply
     cdef readonly Deadline deadline
     cdef uint64_t began_ms
+    cdef object long_command           # a LongCommand, from its first long step on
     cdef uint64_t last_request         # the number of the node's last request when the task arrived
     cdef bint shares_reads             # it has no read lease, and has waited or met waiters
     cdef readonly int runs
@@ -56,6 +57,7 @@ cdef class Execution(Proposer):
     cdef run_once(self)
     cdef int check_may_run(self) except -1
     cdef int prolong_after(self, uint64_t read_ms) except -1
+    cdef int note_step(self, uint64_t step_ms) except -1
     cdef bint try_run(self) except -1
     cdef bint may_change(self, dict keys) except -1
     cdef bint has_all(self, dict keys) except -1

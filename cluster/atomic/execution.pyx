@@ -10,6 +10,8 @@ Under the read lease (leases/leases.pyx) no other node has to be asked, and one 
 it, the tasks that wait for a key share their reads (shared_reads.pyx). A script then finds its keys in one
 run on this node's records, has them confirmed together (bulk_reader.pyx), and runs a second time.
 
+Once a step of a task has taken long, it keeps the lead and its waiters until it ends (long_command.py).
+
 A task may touch more keys than it names, of the same slot or whole database (placement/keys.pyx). It locks
 them before it waits for anything. Where others use one, it lets go of all that it has, since they might wait
 for that, and begins anew when it can have all.
@@ -39,6 +41,7 @@ from cluster.atomic.bulk_reader import reader_class_for
 from cluster.atomic.command_time cimport command_time_ms
 from cluster.atomic.large import LargeCollections, MustLock
 from cluster.atomic.logged_view cimport logged_view
+from cluster.atomic.long_command import LONG_STEP_MS, LongCommand
 from cluster.atomic.mark_waits import RESERVED
 from cluster.atomic.view cimport unlogged_view
 from cluster.bus.deadline import is_brief_work
@@ -56,6 +59,7 @@ from cluster.quorum.failure import Failure, as_failure, refusal
 from cluster.quorum.levels import BadLevel, is_majority, overwriting_read_level
 from cluster.quorum.need cimport Need
 from cluster.requests.reads cimport SHOWS_ANY
+from cluster.storage.replica cimport slot_of
 from cluster.versions.causal import settled
 from cluster.versions.hlc cimport LOGICAL_BITS, Clock
 from cluster.versions.version cimport Version
@@ -63,6 +67,7 @@ from cpython.bytes cimport PyBytes_GET_SIZE
 
 from cluster.branches import reached
 
+cdef uint64_t long_step_ms = LONG_STEP_MS
 cdef int QUORUM = level_codes.QUORUM, SERIAL = level_codes.SERIAL
 STUCK = refusal("TIMEOUT earlier commands of this key still wait for its replicas")
 IN_USE = refusal("ERR others use some of these keys")
@@ -158,7 +163,13 @@ cdef class Execution(Proposer):
             self.end(outcome.GIVEN_UP)
 
     def note_progress(self):
-        """It works through much data. Once that has taken half a time-out, those who wait for its keys go on
+        """It works through much data, in short steps."""
+        if self.long_command is not None:
+            self.long_command.note_work(0)
+        self.report_progress()
+
+    def report_progress(self):
+        """Keep its sender waiting. Once it has worked for half a time-out, those who wait for its keys go on
         waiting, too. A first step alone must not put them off, since each of them may fail after its own."""
         cdef uint64_t worked_ms = self.coordinator.env.steady_ms() - self.began_ms
         cdef bint is_brief = self.has_worked_briefly()
@@ -366,11 +377,24 @@ cdef class Execution(Proposer):
         wait for the next turn, since a plain write of their keys could then come in between unseen."""
         cdef Levels levels = self.levels
         cdef uint64_t run_ms = self.coordinator.env.steady_ms() - self.began_ms - read_ms
+        self.note_step(run_ms)
         if 2 * run_ms > levels.write_timeout_ms:
             self.deadline.extend(self.coordinator.roster, run_ms)
             self.levels = type(levels)(levels.read, levels.write, levels.read_timeout_ms,
                                        levels.write_timeout_ms + run_ms, levels.flags)
         return 0
+
+    cdef int note_step(self, uint64_t step_ms) except -1:
+        """It has held up the event loop for so long."""
+        if self.long_command is None and step_ms >= long_step_ms and self.keys:
+            self.long_command = LongCommand(self, slot_of(self.key), self.elections())
+        if self.long_command is not None:
+            self.long_command.note_work(step_ms)
+        return 0
+
+    def elections(self):
+        """Return the Elections of the logs that it goes through."""
+        return [] if self.leader is None else [self.leader.election]
 
     cdef bint try_run(self) except -1:
         """Run the task, and note its reply or failure. Return False if it has to run again, which is then
@@ -385,6 +409,7 @@ cdef class Execution(Proposer):
             try:
                 self.reply = self.task.run(view)
             finally:
+                self.note_step(self.coordinator.env.steady_ms() - view.source.run_ms)
                 if view.reads.wanted:
                     view.drop_guesses()
             if view.used is not None and not view.reads.lacks():
@@ -518,7 +543,7 @@ cdef class Execution(Proposer):
             self.end(TOO_MANY_RUNS)
             return
         if self.runs and self.task.runs_script:
-            self.view.source.want_used()
+            self.view.source.want_used(self.long_command is not None)
             wanted = self.view.reads.unread
         if not self.lock_more((*self.view.reads.states, *wanted)):
             return
@@ -585,8 +610,18 @@ cdef class Execution(Proposer):
             raise
         else:
             if is_ready and not self.drop_if_unwanted():
-                self.view.source.catch_up()
-                self.step()
+                self.run_loaded()
+
+    def run_loaded(self):
+        """A long script first reads the keys that it has used, since their lease may have run out."""
+        cdef bint was_long = self.long_command is not None and self.task.runs_script
+        if was_long:
+            self.view.source.want_used(True)
+        if was_long and self.view.reads.lacks():
+            self.read_wanted()
+        else:
+            self.view.source.catch_up()
+            self.step()
 
     def note_wait(self, int awaited, int member=THIS_NODE):
         """Name what its large collections wait for from now on (bus/waits.pyx)."""
@@ -614,7 +649,7 @@ cdef class Execution(Proposer):
 
     def forget_read(self):
         if self.task is not None and self.task.runs_script:
-            self.view.source.want_used()
+            self.view.source.want_used(self.long_command is not None)
         self.view.forget_read()
         self.reader = None
 
@@ -650,7 +685,7 @@ cdef class Execution(Proposer):
             return 0
         if self.may_take_effect and error is not None and (retry != NO_RETRY or as_failure(error).definite):
             self.halt(f"a command whose writes may take effect ends with: {error}")
-        self.task = self.reader = None
+        self.task = self.reader = self.long_command = None
         if retry != NO_RETRY:
             self.retry = retry
         self.locks.running.pop(self, None)

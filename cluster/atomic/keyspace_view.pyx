@@ -461,6 +461,9 @@ cdef class KeyspaceView(Database):
     cpdef check_size(self, Py_ssize_t key_bytes, value_bytes):
         limits.check_pair(key_bytes, min(value_bytes, LENGTH_MAX), self.view.pair_bytes_max)
 
+    def expect_unnamed_keys(self):
+        self.view.expect_unnamed_keys()
+
     def flush(self):
         self.view.flush(self.stored(b""))
 

@@ -7,7 +7,8 @@ cdef class Locks:
     cdef dict latest                       # keys that are locked but not in `queues`, or None
     cdef readonly dict claims              # key -> a heap of (rank, Waiter that claims it)
     cdef object resumed                    # the Execution that has its turn now, or None
-    cdef readonly Py_ssize_t waiting
+    cdef dict waiters                      # the Waiters in all queues, as a dict for their order
+    cdef readonly Py_ssize_t waiting       # their number
     cdef Py_ssize_t arrivals               # of all that have ever waited
     cdef bint has_timer
     cdef readonly object shared_reads      # the SharedReads of those who wait

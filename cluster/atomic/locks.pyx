@@ -55,7 +55,7 @@ cdef class Locks:
     def __init__(self, env, shared_reads=None):
         self.env, self.shared_reads = env, shared_reads
         self.queues, self.running, self.working = {}, {}, set()
-        self.distant_turns, self.claims = {}, {}
+        self.distant_turns, self.claims, self.waiters = {}, {}, {}
         self.mark_waits = MarkWaits(env)
 
     @property
@@ -130,6 +130,7 @@ cdef class Locks:
             return False
         cdef Waiter waiter = Waiter(execution, self.next_rank(execution))
         self.waiting += 1
+        self.waiters[waiter] = None
         self.arrivals += 1
         key = next(filter(self.held.__contains__, execution.keys), None)
         if key is None:
@@ -176,10 +177,11 @@ cdef class Locks:
 
     def waiters_for(self, keys):
         """It is called ten times a second, so it must not look up each key of a command that has many."""
+        cdef Waiter waiter
         if not self.waiting:
             return []
         if len(keys) > LOOKED_UP_KEYS_MAX:
-            keys = [key for key, queue in self.queues.items() if queue is not None and key in keys]
+            return [waiter for waiter in self.waiters if waiter.key in keys]
         return [waiter for key in keys for _, waiter in self.queues.get(key) or ()]
 
     cdef int set_timer(self) except -1:
@@ -292,6 +294,7 @@ cdef class Locks:
 
     def leave(self, Waiter waiter):
         self.waiting -= 1
+        del self.waiters[waiter]
         waiter.key = None
         if self.claims:
             self.drop_ended_claims(waiter.execution.keys)

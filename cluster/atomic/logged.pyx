@@ -30,6 +30,7 @@ from libc.stdint cimport uint32_t, uint64_t
 
 from cluster.atomic.opening import BEING_MENDED
 from cluster.branches import reached
+from cluster.bus.work import LOGGED_COMMAND
 from cluster.errors import DamagedStore, StoreError, WriteRefused
 from cluster.quorum import outcome
 from cluster.quorum.failure import Failure, as_failure
@@ -38,6 +39,7 @@ from cluster.quorum.levels import BadLevel
 LEASE_ROUND_TRIPS = 2                # one for the promises, and one for what the replicas have missed
 MENDING_LOOK_MS = 100
 REPORT_LOOKS = 5
+cdef int logged_command = LOGGED_COMMAND
 cdef enum:
     FILTERED_KEYS_MAX = 32           # more would fill the filter of a busy signal
 
@@ -110,6 +112,10 @@ cdef class LoggedExecution(Execution):
 
     cpdef step(self):
         """Tell the busy signal what this node works on, should the run take long."""
+        if self.long_command is not None and self.reader is not None and not self.still_leads(0):
+            reached("a long command is spared a run in a term that has ended")
+            self.restart()
+            return
         if type(self.levels) is ReadingLevels and self.task is not None:
             self.levels = self.task.levels                 # this run may write
         begin_work(self)
@@ -401,7 +407,7 @@ cdef int begin_work(Execution execution) except -1:
     if unit_of(execution.key) < SLOTS:
         keys = 0 if execution.view.reads.leaves_filter else keys_in_use(execution)
         flags = CONFINED * is_confined(execution, slot) | FILTERED * (keys != 0)
-    execution.coordinator.roster.work.begin(slot, flags, keys)
+    execution.coordinator.roster.work.begin(slot, flags | logged_command, keys)
     return 0
 
 

@@ -112,9 +112,12 @@ cdef class LoggedView(View):
         """A logged run reads or overwrites a stored key. Only a script writes keys that it has not named."""
         if not self.source.is_synchronous() or <uint8_t>key[DATABASE_AT] == RECEIPTS:
             return
-        cdef Work work = self.coordinator.roster.work
-        if work.is_running and work.flags & FILTERED and filter_of(key, len(key)) & ~work.keys:
-            self.reads.leaves_filter, self.reads.has_broken_filter = True, not work.drop_filter()
+        if is_filtered(self) and filter_of(key, len(key)) & ~self.coordinator.roster.work.keys:
+            leave_filter(self)
+
+    def expect_unnamed_keys(self):
+        if is_filtered(self):
+            leave_filter(self)
 
     def meets_plain_writes(self):
         """Return whether the locked keys of a logged command may also be written around its log."""
@@ -203,6 +206,17 @@ cdef class LoggedView(View):
         if has_plain_writes(self.leader.plan, <uint8_t>version.key[DATABASE_AT]):
             add_missed_range(self, version, versions)
         return 0
+
+
+cdef inline bint is_filtered(View view) noexcept:
+    """Return whether a busy signal would promise that a View's run keeps to some keys."""
+    cdef Work work = view.coordinator.roster.work
+    return work.is_running and work.flags & FILTERED != 0
+
+
+cdef void leave_filter(View view) noexcept:
+    view.reads.leaves_filter = True
+    view.reads.has_broken_filter = not view.coordinator.roster.work.drop_filter()
 
 
 cdef bint may_log_flush(View view) except -1:

@@ -136,7 +136,7 @@ cdef class Source:
         roster = self.coordinator.roster
         return roster.scope_of(key) == roster.scope_of(next(iter(self.locked)))
 
-    def want_used(self):
+    def want_used(self, bint was_long):
         """The last run has to be repeated. Without a log, all that it has used is in the ReadSet."""
 
     def count_unloaded(self):
@@ -327,11 +327,11 @@ cdef class LeaderSource(Source):
             return PENDING
         return answer
 
-    def want_used(self):
-        """The last run has to be repeated. If it has used many keys, it may have outlasted the lease under
-        which it read some of them. So ask for those, too, or one more run would be needed to name them."""
+    def want_used(self, bint was_long):
+        """The last run has to be repeated. If it was long or has used many keys, it may have outlasted the
+        lease under which it read some. So ask for those, too, or it would take one more run to name them."""
         cdef Overlay overlay = self.overlay
-        if len(overlay.valued) + len(overlay.written) + len(self.reads.wanted) < MANY_KEYS:
+        if not was_long and len(overlay.valued) + len(overlay.written) + len(self.reads.wanted) < MANY_KEYS:
             return
         cdef dict dropped = self.reads.dropped or {}
         for key in overlay.valued:

@@ -66,6 +66,9 @@ cdef class SpanningExecution(LoggedExecution):
     cdef object partitions(self):
         return self.entries
 
+    def elections(self):
+        return [(<Entry>entry).leader.election for entry in self.entries.values()]
+
     cdef int hand_over(self, list changes, uint32_t timeout_ms) except -1:
         """Propose the entries that have writes. The other partitions were only read."""
         cdef Roster roster = self.coordinator.roster

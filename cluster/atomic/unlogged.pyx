@@ -35,7 +35,7 @@ FROM_LONG_AGO = refusal(f"TIMEOUT it took longer than {LEASE_MS} ms, and others 
 cdef class UnloggedExecution(Execution):
     cdef int commit(self, list changes, uint64_t read_ms) except -1:
         cdef uint64_t now_ms = self.coordinator.env.steady_ms()
-        if read_ms <= LEASE_MS < now_ms - self.began_ms:
+        if LEASE_MS < now_ms - self.began_ms and (read_ms <= LEASE_MS or self.long_command is not None):
             self.began_ms = now_ms
             Renewal(self, self.levels.flags | SOLE, partial(self.write_in_time, changes)).start()
         elif read_ms > LEASE_MS and self.plan is not None and self.coordinator.roster.is_patient(self.plan):

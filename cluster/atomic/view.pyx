@@ -363,6 +363,9 @@ cdef class View:
         """Delete all keys of the whole database whose empty key this is. Raises StoreError."""
         raise StoreError(FLUSH_NOT_LOGGED)
 
+    def expect_unnamed_keys(self):
+        """A script begins that may use other keys than those which it names."""
+
     def commit_seen(self, key):
         """Read a stored key, and see to it that a later leader shows no older value. Raises NeedsDisk."""
         self.state(key)

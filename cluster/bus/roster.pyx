@@ -13,6 +13,7 @@ from cpython.bytes cimport PyBytes_AS_STRING
 from cpython.list cimport PyList_GET_ITEM
 from libc.stdint cimport int32_t
 
+from cluster.bus.work import LOGGED_COMMAND
 from cluster.quorum import levels
 from cluster.quorum.stand_ins import choose, in_place
 from cluster.timing import timers
@@ -23,6 +24,8 @@ cdef list KEYS_OF_DATABASES = [stored_key(database, b"") for database in range(2
 cdef enum:
     NOTE_AGAIN_MS = 1000
     BUSY_MS = 400              # for which one busy signal holds
+    EXCUSE_STEP_MS = 200       # two periods of the signals, so an excuse grows as fast as time passes
+    EXCUSE_MS_MAX = 2000
 
 
 cdef class Roster:
@@ -143,9 +146,20 @@ cdef class Roster:
     # -- who is busy --------------------------------------------------------------------------
 
     def hear_busy(self, int member, int32_t work, uint64_t keys=0):
-        """Take a member's signal that its process runs, although its event loop answers nothing."""
-        self.silence.busy_ms[member], self.silence.work[member] = self.env.monotonic_ms, work
+        """Take a member's signal that its process runs, although its event loop answers nothing.
+
+        On a loaded machine the signals have gaps, and a leader that is replaced in one loses its command's
+        work. So the longer that has run, the longer a gap is excused. Return for how long it is now."""
+        cdef uint64_t now_ms = self.env.monotonic_ms, busy_ms = max(now_ms, self.silence.busy_ms[member])
+        if work != NO_WORK and work & LOGGED_COMMAND:
+            busy_ms = min(busy_ms + EXCUSE_STEP_MS, now_ms + EXCUSE_MS_MAX)
+        self.silence.busy_ms[member], self.silence.work[member] = busy_ms, work
         self.silence.work_keys[member] = keys
+        return busy_ms - now_ms
+
+    def end_excuse(self, int member):
+        """A member's signals have stopped for a known reason."""
+        self.silence.busy_ms[member] = min(self.silence.busy_ms[member], self.env.monotonic_ms)
 
     def was_busy(self):
         """Note that this node's own loop is back from a stall of which the others were told."""

@@ -1,6 +1,7 @@
 NO_WORK: int
 CONFINED: int
 FILTERED: int
+LOGGED_COMMAND: int
 PROMISE_AFTER_MS: int
 
 class Work:

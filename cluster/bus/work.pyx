@@ -8,6 +8,9 @@ A promise covers the running command and all that have begun before it. Later co
 have to read from a quorum: the signal promises nothing until the stall has outlasted the leader's read lease.
 """
 
+LOGGED_COMMAND = 1 << 18           # one more flag: the node works on that slot's command now
+
+
 cdef extern from *:
     void memory_barrier "__sync_synchronize"() noexcept nogil
 

@@ -86,6 +86,7 @@ class Election:
         self.turned_away_ms: int | None = None                 # since when a demoted candidate gets no vote
         self.head_start_ms = 0                                 # when that of the last vote ends
         self.establish_until_ms = self.recovery_ms = 0
+        self.long_commands = 0                                 # under way here (atomic/long_command.py)
         self.follows_open_term = False                         # of this node's last victory
         self.long_vote: tuple[int, Any] | None = None          # the term and link of the last one sent
         self.is_proceeding = self.has_changed = False
@@ -180,6 +181,10 @@ class Election:
         has_had_lease = self.leader.complete and self.is_distant()
         is_trying = (role is Role.LEADER and not has_had_lease) or (role is Role.CANDIDATE and self.waiters)
         return bool(self.leader.holds_lease() or (is_new and is_trying))
+
+    def keeps_lead(self) -> bool:
+        """Return whether this node leads for a long command, which would have to run again in a new term."""
+        return self.long_commands != 0 and self.leader.role is Role.LEADER
 
     def note_claim(self, rival: int) -> None:
         """This node has told a rival that it is about to lead. If both say so at once, the one that ranks
@@ -299,7 +304,7 @@ class Election:
                 waiter.start()
         elif self.establish_until_ms:
             self.establish_until_ms = 0
-            if not self.waiters and not self.leader.holds_lease():
+            if not (self.waiters or self.leader.holds_lease() or self.keeps_lead()):
                 try:
                     self.leader.establish()
                 except StoreError:

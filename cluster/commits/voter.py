@@ -3,7 +3,7 @@
 It votes unless it has granted the leader lease to somebody else, so one cut link makes no second leader. Nor
 does it vote while the leader signals that it runs a long command of this log; that extends no lease. A
 leader gives way only to the replica that should coordinate, and first finishes its entries in flight, so that
-a planned change of leader fails no command.
+a planned change of leader fails no command. It gives way to nobody while a long command is under way.
 
 A candidate that is behind or slow (cluster/standing) may not know it yet, or may miss answers from before its
 absence. It is sent to a current replica. That lasts only a moment, since the other one may be unable to lead.
@@ -46,6 +46,8 @@ class Voter:
             self.send(Vote.OTHER_PLAN)
         elif forgotten_ms > 0:
             self.send(Vote.LEASED, lease_left_ms=forgotten_ms)
+        elif self.election.keeps_lead():
+            self.send(Vote.LEASED, holder=self.roster.me + 1)
         elif (not is_preferred or self.election.is_new_at_distance()) and plan.is_read_here and (
                 self.election.is_active()):
             self.send(Vote.LEASED, holder=self.roster.me + 1)

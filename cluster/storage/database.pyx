@@ -171,6 +171,9 @@ cdef class Database:
         that the running job has written keeps it for a new deadline, since only one version is stored."""
         raise NotImplementedError
 
+    def expect_unnamed_keys(self):
+        """A script begins that may use other keys than those which it names. Only a leader cares."""
+
     def need(self, keys):
         """Ask for all keys at once: raises NeedsDisk if any of them is missing."""
         raise NotImplementedError

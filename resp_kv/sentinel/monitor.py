@@ -136,11 +136,12 @@ class Monitor:
         self.statuses[member], self.heard_ms[member] = status, self.clock_ms
         return is_news
 
-    def hear_busy(self, member: int, now_ms: int) -> None:
-        """Take a member's busy signal as a repetition of its last status, unless it has failed already."""
+    def hear_busy(self, member: int, now_ms: int, excused_ms: int = 0) -> None:
+        """Take a member's busy signal as a repetition of its last status, unless it has failed already. Its
+        silence begins only after `excused_ms`."""
         self.advance(now_ms)
         if member in self.heard_ms:
-            self.heard_ms[member] = self.clock_ms
+            self.heard_ms[member] = self.clock_ms + excused_ms
 
     def was_busy(self, now_ms: int) -> None:
         """This node is back from a long command. It stays eligible, and has yet to read the heartbeats."""

@@ -15,6 +15,7 @@ cdef class Script:
     cdef str name                      # None until it is first compiled
     cdef object flags                  # of its shebang; None without one
     cdef bint read_only
+    cdef bint may_find_keys            # see named_keys.py
 
 
 @cython.final

@@ -43,8 +43,11 @@ def called(client, args, read_only):
     function = functions.find(args[1])
     integer(args[2], BAD_COUNT)
     keys, argv = keys_and_arguments(args)
+    slots = slots_for(client, keys)
+    if function.may_find_keys and slots:
+        client.keyspace.expect_unnamed_keys()
     client.keyspace.need(keys)
-    return answered(functions.call(client, args, function, keys, argv, read_only, slots_for(client, keys)))
+    return answered(functions.call(client, args, function, keys, argv, read_only, slots))
 
 
 @script_command("fcall", arity=-3, flags=BASE, since="7.0.0", args=[arg("function", "string"), *ARGUMENTS],

@@ -9,6 +9,7 @@ import re
 from typing import NamedTuple
 
 from resp_kv.commands.read_port import refusal_of_write_flag
+from resp_kv.commands.scripts.named_keys import may_find_keys
 from resp_kv.commands.scripts.run import Run
 from resp_kv.commands.scripts.scripts import FLAGS
 from resp_kv.errors import CommandError
@@ -31,15 +32,17 @@ class Function(NamedTuple):
     library: str
     description: str | None
     flags: tuple
+    may_find_keys: bool
 
 
 class Loading(Run):
     """A library that is being loaded: no commands, only functions to register."""
 
-    def __init__(self, client, library):
+    def __init__(self, client, library, code):
         super().__init__(client)
         self.refuses_all = "ERR redis.call/pcall can only be called inside a script invocation"
         self.library, self.functions = library, {}
+        self.may_find_keys = may_find_keys(code)
 
     def look(self):
         return TOO_LONG if self.running_ms > LOAD_MS_MAX else super().look()
@@ -55,7 +58,7 @@ class Loading(Run):
             return "ERR unknown flag given"
         self.functions[name] = Function(
             name, body, self.library, None if description is None else description.decode(errors="replace"),
-            flags)
+            flags, self.may_find_keys)
         return None
 
 
@@ -147,7 +150,7 @@ class Functions:
             chunk = lua.compile(body, b"@user_function")
         except ScriptFailed as failure:
             raise CommandError(f"ERR Error compiling function: {failure.text}") from None
-        loading = Loading(client, name)
+        loading = Loading(client, name, body)
         lua.asked(lua.open_library, True)
         try:
             lua.state.execute(loading, chunk, [], [], 2, True)

@@ -13,6 +13,7 @@ from cluster.errors import NeedsDisk
 from resp_kv.commands.read_port import refusal_of_write_flag, was_made_read_only
 from resp_kv.commands.scripts.cache import EVALUATED, LOADED
 from resp_kv.commands.scripts.compiled import CompiledScripts
+from resp_kv.commands.scripts.named_keys import may_find_keys
 from resp_kv.commands.scripts.run import KILLED
 from resp_kv.commands.scripts.shelf import NO_SCRIPTS, shelf_of
 from resp_kv.errors import CommandError, NotAnInteger, ScriptKilled
@@ -61,6 +62,7 @@ cdef class Scripts:
         script.name = script.sha.decode()
         script.flags = flags if text.startswith(b"#!") else None
         script.read_only = "no-writes" in flags
+        script.may_find_keys = self.traffic.replicated and may_find_keys(body)
         return script
 
     def spelled_out(self, args):
@@ -98,6 +100,8 @@ cdef class Scripts:
             if script.flags is not None:
                 raise CommandError(refusal_of_write_flag(word(call, 0)))
             run.is_on_replica = was_made_read_only(word(call, 0))
+        if script.may_find_keys and slots:
+            call.keyspace.expect_unnamed_keys()
         if keys:
             call.keyspace.need(keys)
         cdef Shared shared = call.keyspace.shared

@@ -197,7 +197,7 @@ cdef class RoutedJob(Task):
         if request.result == MOVED:
             return self.retry_moved()
         if request.result == DECLINED and not self.was_declined and self.may_begin() and (
-                not self.meets_distant_election(request.text)):
+                not self.meets_distant_election(request.text) and not self.was_held_up(request.text)):
             self.was_declined = request.text.cause != Cause.STARTING
             if self.try_next():
                 return 0
@@ -242,6 +242,11 @@ cdef class RoutedJob(Task):
         the job, and so delay the winner by several round trips."""
         return error in (LEADER_CHANGES, GIVEN_UP) and (
             self.coordinator.roster.distance_at(self.plan, self.job.level()) != 0)
+
+    def was_held_up(self, error):
+        """Return whether an attempt has only expired behind a long command. Its node is sound, and the next
+        replica would campaign against it."""
+        return error == GIVEN_UP and self.coordinator.roster.is_patient(self.plan)
 
     def knows_better(self, error):
         """Return whether another node lacks a majority that this one has. It was cut off, and will soon meet

@@ -5,6 +5,7 @@ A channel ends with its link, because only the link has the traffic that shows a
 
 stalls.pyx signals while the loop does not turn. A node also stops reading its links while its memtable is
 full, as after a large entry. Then the loop signals itself, for as long as the flush uses the processor.
+It also does between the steps of a long command (cluster/atomic/long_command.py).
 """
 
 import socket
@@ -83,6 +84,8 @@ class BusySignals(PeerProtocol):
         if channel in self.incoming:
             self.incoming.remove(channel)
             self.remote_scripts.forget(channel)
+            if (member := self.member_at(channel)) is not None:
+                self.roster.end_excuse(member)
         for link in [link for link, beside in self.outgoing.items() if beside is channel]:
             del self.outgoing[link]
             self.missing[link] = 0
@@ -114,14 +117,15 @@ class BusySignals(PeerProtocol):
             if message.kind == Kind.BUSY:
                 self.hear_busy(member, as_int32(message.first), message.second)
             if message.kind == Kind.DISK_HANGS:
+                self.roster.end_excuse(member)
                 self.shell.disk_judge.hear_stall(member, message.first, message.second)
             else:
                 self.remote_scripts.receive(channel, member, message)
 
     def hear_busy(self, member: int, work: int, keys: int) -> None:
-        self.roster.hear_busy(member, work, keys)
+        excused_ms = self.roster.hear_busy(member, work, keys)
         self.shell.membership.note_busy(member)
-        self.shell.member.heartbeats.monitor.hear_busy(member, self.shell.node.monotonic_ms)
+        self.shell.member.heartbeats.monitor.hear_busy(member, self.shell.node.monotonic_ms, excused_ms)
         self.shell.peers.spare(member)
 
     def is_flushing(self) -> bool:
@@ -133,10 +137,13 @@ class BusySignals(PeerProtocol):
         self.background_ns = time.process_time_ns() - time.thread_time_ns()
         return before_ns is not None and self.background_ns >= before_ns + FLUSHING_NS_MIN
 
+    def signal(self, work: int) -> None:
+        for channel in self.outgoing.values():
+            channel.send(Kind.BUSY, work % (1 << 32))
+
     def signal_flush(self) -> None:
         """The others' heartbeats wait in the sockets, too, so their absence accuses nobody."""
-        for channel in self.outgoing.values():
-            channel.send(Kind.BUSY, NO_WORK % (1 << 32))
+        self.signal(NO_WORK)
         self.roster.was_busy()
         for member in self.shell.member.others():
             self.shell.member.heartbeats.monitor.hear_busy(member, self.shell.node.monotonic_ms)

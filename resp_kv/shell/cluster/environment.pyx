@@ -54,6 +54,9 @@ cdef class ShellEnvironment(Environment):
     def busy_share(self):
         return self.busy_time.share()
 
+    def signal_busy(self, int work):
+        self.peers.shell.busy.signal(work)
+
     def cpu_ms(self):
         return thread_time_ns() // 1_000_000
 

@@ -146,9 +146,14 @@ class Connection:
             return ""
 
     def spare_keys(self) -> None:
-        """Let its reads count neither as a use of a key nor for a cache's hit ratio, if the user may."""
-        with contextlib.suppress(MissingRight):
+        """Let its reads count neither as a use of a key nor for a cache's hit ratio. A refusal, as for a
+        missing right, is no reason not to read."""
+        try:
             self.ask("CLIENT", "NO-TOUCH", "ON")
+        except NoAnswer:
+            raise
+        except Failure:
+            pass
 
     def __enter__(self):
         return self

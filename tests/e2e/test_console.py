@@ -132,6 +132,7 @@ def test_members_that_speak_only_tls_are_asked_with_it(tmp_path, on_the_bus):
         eventually(lambda: "console: http://127.0.0.1" in cluster[0].log)
         other = f"127.0.0.1:{cluster[1].port}"
         eventually(lambda: Page(port).ask(["PING"], node=other) == (200, [{"value": "PONG"}]))
+        eventually(lambda: json.loads(Page(port).send("health")[1])["attention"] == [])
 
 
 @pytest.mark.parametrize("joins", [False, pytest.param(True, marks=pytest.mark.long)])

@@ -17,7 +17,7 @@ from resp_kv.shell.periodic import until_next
 PERIOD_S, SPAN_S = 2, 300
 # What the page and other monitors ask for would hide all other commands of a quiet node.
 MONITORING = frozenset("hello info client cluster slowlog kv.topology kv.nodes kv.hints kv.partitions "
-                       "kv.leaders hotkeys".split())
+                       "kv.leaders kv.where hotkeys config".split())
 WAITING = ("wait", "waitaof")
 
 

@@ -2,7 +2,7 @@
 
 import { NO_ANSWER, request } from "./asking.js";
 import { patch } from "./patching.js";
-import { at, made, moment, write } from "./showing.js";
+import { at, made, moment } from "./showing.js";
 
 const CAUSES = "It may be down, frozen, or running a long script, which SCRIPT KILL ends.";
 let attention = [];
@@ -23,10 +23,10 @@ function aboutStaleness({ reason, since }) {
     .filter(Boolean).join(" ");
 }
 
-// A new verdict is shown even if the old one is selected.
+// A new verdict is shown even if the old one is selected. The lines that stay the same keep their selection.
 export function showVerdict(staleness) {
   const wants = staleness ? [aboutStaleness(staleness), ...attention] : attention;
-  const text = wants.length ? wants.map((want) => `! ${want}`).join("\n") : "✓ healthy";
-  write(at("verdict"), text, { mayPause: false });
+  const lines = wants.length ? wants.map((want) => `! ${want}`) : ["✓ healthy"];
+  patch(at("verdict"), lines.map((line) => made("span", line)), { mayPause: false });
   at("verdict").className = wants.length ? "bad" : "good";
 }

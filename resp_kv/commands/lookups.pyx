@@ -27,7 +27,8 @@ cdef class CountingHandler:
     """`keys_of(args)` names the keys that are read; None stands for the first argument. They are counted when
     the handler has returned, since a command that waits for the disk is run again."""
 
-    cdef object handler, keys_of
+    cdef readonly object handler
+    cdef object keys_of
 
     def __init__(self, handler, keys_of):
         self.handler, self.keys_of = handler, keys_of

@@ -13,7 +13,8 @@ from tests.sim.elements.requests import CONFIRMED, ENDINGS
 
 WATCHED = (b"rpush", b"lpop", b"lmove", b"lrem", b"sadd", b"srem", b"zadd", b"zpopmin", b"zrem", b"xadd",
            b"xdel", b"xreadgroup", b"xack", b"xlen")
-HANDLERS = commands.load()[b"xreadgroup"].handler, commands.load()[b"xgroup"].subcommands[b"create"].handler
+READ_GROUP = commands.load()[b"xreadgroup"].handler.handler        # without the count of its lookups
+CREATE_GROUP = commands.load()[b"xgroup"].subcommands[b"create"].handler
 
 
 def observe(operation, node, client, call):
@@ -55,14 +56,13 @@ def items_of(node, keyspace, key):
 def unfinished(client, key, items):
     """Return the elements that are pending, or that the group would still get. No command tells the latter
     without taking them, so this consumes a copy of the stream."""
-    read_group, create_group = HANDLERS
     copy = Stream.load(items)
     keyspace = SimpleNamespace(rank=lambda _: 0, need=len, collection=lambda *_: copy, keep=lambda *_: None,
                                exists=bool, shared=client.keyspace.shared)
     reader = SimpleNamespace(keyspace=keyspace, node=client.node, resp=2)
     if not copy.groups:
-        create_group(reader, [b"xgroup", b"create", key, b"g", b"0", b"MKSTREAM"])
-    replies = [read_group(reader, [b"xreadgroup", b"GROUP", b"g", b"c", b"STREAMS", key, id])
+        CREATE_GROUP(reader, [b"xgroup", b"create", key, b"g", b"0", b"MKSTREAM"])
+    replies = [READ_GROUP(reader, [b"xreadgroup", b"GROUP", b"g", b"c", b"STREAMS", key, id])
                for id in (b"0", b">")]
     return [words[1] for reply in replies if reply is not NULL_ARRAY
             for _, words in reply.pairs[0][1] if words is not NULL_ARRAY]

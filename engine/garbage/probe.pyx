@@ -7,6 +7,7 @@ ascending key order never read a block twice.
 
 from engine.coding.murmur cimport key_hash
 from engine.entries.entry cimport newer
+from engine.garbage.outlines cimport outline_of
 from engine.memory.cursor cimport MemtableCursor, walk
 from engine.memory.memtable cimport Memtable
 from engine.memory.nodes cimport compare_keys, prefix_of
@@ -26,17 +27,18 @@ cdef class Probe:
     """Looks keys up in `memtables` and in the tables of `version`, except those numbered in `without`.
 
     The memtables must be sealed, or pinned by a snapshot of `sequence`. Without a version it is not
-    `complete`: a key that is not found may still exist. One thread at a time."""
+    `complete`: a key that is not found may still exist. One thread at a time. A probe for estimates may ask
+    for `outlines` in place of large values."""
 
     def __init__(self, version=None, memtables=(), RangeDeletes range_deletes=None, sequence=EVERYTHING,
-                 without=frozenset()):
+                 without=frozenset(), bint outlines=False):
         self.sources = [MemtableSource(memtable, sequence) for memtable in memtables]
         self.range_deletes = NONE if range_deletes is None else range_deletes
         self.complete = version is not None
         if version is not None:
             runs = [*[[table] for table in version.levels[0]], *version.levels[1:]]
             runs = [[table for table in run if table.number not in without] for run in runs]
-            self.sources += [RunSource(run) for run in runs if run]
+            self.sources += [RunSource(run, outlines) for run in runs if run]
             if version.losses:
                 self.sources.append(LossSource(version.losses))
         self.source_at, self.source_count = addresses_of(self.sources), len(self.sources)
@@ -124,8 +126,10 @@ cdef class RunSource(Source):
     cdef void** table_at
     cdef Py_ssize_t count, opened
     cdef TableCursor cursor            # of the table at `opened`
+    cdef bint outlines
 
-    def __init__(self, list tables not None):
+    def __init__(self, list tables not None, bint outlines):
+        self.outlines = outlines
         self.tables, self.count, self.opened = tables, len(tables), -1
         self.table_at = addresses_of(tables)
 
@@ -144,6 +148,9 @@ cdef class RunSource(Source):
             self.opened = place
         if not self.may_hold(key, key_bytes, hash):
             return 0
+        if self.outlines and outline_of(
+                self.cursor, find_in_index(&self.cursor.meta.index, key, key_bytes), out):
+            return compare_keys(key, key_bytes, out.key, out.key_bytes) == 0
         self.cursor.seek(key, key_bytes)
         out[0] = self.cursor.entry
         return self.cursor.valid and compare_keys(key, key_bytes, out.key, out.key_bytes) == 0

@@ -4,9 +4,10 @@ from engine.coding.varint cimport load64
 from engine.entries.entry cimport Entry
 from engine.entries.range_deletes cimport RangeDeletes
 from engine.garbage.filter cimport Filter, is_deleted_at
+from engine.garbage.outlines cimport outline_of
 from engine.memory.cursor cimport MemtableCursor, walk
 from engine.memory.memtable cimport Memtable
-from engine.tables.block_reader cimport DAMAGED, THERE, next_in_block
+from engine.tables.block_reader cimport DAMAGED, OVER, THERE, next_in_block
 from engine.tables.cursor cimport TableCursor
 from engine.tables.segment_meta cimport IndexView
 from engine.tables.table cimport Table
@@ -48,7 +49,8 @@ def live_bytes(Memtable memtable not None, uint64_t sequence, RangeDeletes range
 
 cdef int enter_block(TableCursor cursor, uint64_t offset, uint64_t* previous) except -1 nogil:
     """Put the cursor on the first entry of the data block at a file offset, or of the last one before it.
-    Return 0 instead, and read no data, if that block is the `previous` one, as is usual for large values."""
+    Return 0 instead, and read no data, if that block is the `previous` one, as is usual for large values.
+    The entry of a large value is only its outline, and no block is open then."""
     cdef const IndexView* top = &cursor.table.top
     cdef uint32_t block
     cursor._open_segment(min(count_up_to(top, offset), top.count - 1))     # a meta follows its blocks
@@ -56,6 +58,10 @@ cdef int enter_block(TableCursor cursor, uint64_t offset, uint64_t* previous) ex
     if previous[0] == <uint64_t>cursor.segment << 32 | block:
         return 0
     previous[0] = <uint64_t>cursor.segment << 32 | block
+    if outline_of(cursor, block, &cursor.entry):
+        cursor.valid = True
+        cursor.run_count = 0
+        return 1
     cursor._open_run(block)
     cursor.block = block - 1
     cursor._enter_next()
@@ -64,7 +70,7 @@ cdef int enter_block(TableCursor cursor, uint64_t offset, uint64_t* previous) ex
 
 cdef int advance_in_block(TableCursor cursor) except -1 nogil:
     """Move to the next entry. At the end of its block the cursor becomes invalid, and reads no other."""
-    cdef int step = next_in_block(&cursor.place, &cursor.entry)
+    cdef int step = next_in_block(&cursor.place, &cursor.entry) if cursor.run_count else OVER
     cursor.valid = step == THERE
     return cursor._damaged() if step == DAMAGED else 0
 

@@ -147,6 +147,7 @@ class Survey:
     def probe(self, with_memory: bool, without: set[int]) -> Probe:
         view = self.view
         if self.snapshot is None or not with_memory:
-            return Probe(view.version, (), view.version.range_deletes, without=without)
+            return Probe(view.version, (), view.version.range_deletes, without=without, outlines=True)
         memtables = [memtable for memtable in (view.active, view.sealed) if memtable is not None]
-        return Probe(view.version, memtables, view.range_deletes, self.snapshot.sequence, without)
+        return Probe(view.version, memtables, view.range_deletes, self.snapshot.sequence, without,
+                     outlines=True)

@@ -29,6 +29,7 @@ cpdef enum:
     RECORD_BYTES = 16                  # that a record takes in a table beside the user's key and value
 
 cdef enum:
+    KEYS_MIN = 8                       # since each walk begins by reading a block in every level
     KEYS_MAX = 768
     PASSED_MAX = 16384                 # records, so that a walk over other databases ends soon
 
@@ -50,6 +51,7 @@ cdef class Candidates(Walk):
     cdef uint64_t now_ms, bytes_max, large_bytes, passed
     cdef Candidate[KEYS_MAX] found
     cdef Buffer keys
+    cdef bint has_large
     cdef readonly Py_ssize_t count
     cdef readonly uint64_t size
 
@@ -83,8 +85,11 @@ cdef class Candidates(Walk):
             self.keys.used = self.keys.used + key_bytes
             self.count = self.count + 1
             self.size = self.size + candidate.size
+            self.has_large = self.has_large or candidate.is_large
         self.passed = self.passed + 1
-        return self.count < KEYS_MAX and self.size < self.bytes_max and self.passed < PASSED_MAX
+        if self.count == KEYS_MAX or self.passed >= PASSED_MAX:
+            return False
+        return self.size < self.bytes_max or (self.count < KEYS_MIN and not self.has_large)
 
     def hashes(self):
         """Return the 64-bit hashes under which RecentUses knows the keys."""

@@ -101,7 +101,8 @@ class Sample:
         return [memtable for memtable in (self.view.active, self.view.sealed) if memtable is not None]
 
     def probe(self) -> Probe:
-        return Probe(self.view.version, self.memtables(), self.view.range_deletes, self.snapshot.sequence)
+        return Probe(self.view.version, self.memtables(), self.view.range_deletes, self.snapshot.sequence,
+                     outlines=True)
 
 
 def places_in(tables: list[Any]) -> Iterator[tuple[Any, list[int], float]]:

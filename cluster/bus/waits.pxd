@@ -13,6 +13,7 @@ cpdef enum Awaited:            # the numbers travel between nodes
     FOR_THROTTLE = 8
     FOR_LOOP = 9               # the node did other work, or stood still
     FOR_PAUSE = 10             # CLIENT PAUSE
+    FOR_EVICTION = 11          # a cache is at its bound
 
 cdef enum:
     THIS_NODE = -1

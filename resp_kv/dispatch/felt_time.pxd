@@ -6,9 +6,9 @@ earlier commands, which have their own entries, nor a wait that the client has a
 
 from cluster.bus.deadline cimport WAITS_KEPT, Waits
 from cluster.bus.waits cimport (
-    FOR_DISK_READ, FOR_FLUSH, FOR_PAUSE, FOR_REPLICA, FOR_THROTTLE, THIS_NODE, add_wait, awaited_in,
-    ending_waits, inherit, ms_in, subject_of)
-from libc.stdint cimport int64_t, uint64_t
+    FOR_DISK_READ, FOR_EVICTION, FOR_FLUSH, FOR_PAUSE, FOR_REPLICA, FOR_THROTTLE, THIS_NODE, add_wait,
+    awaited_in, ending_waits, inherit, ms_in, subject_of)
+from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.string cimport memset
 from resp_kv.commands.connections.queue cimport Transaction
 from resp_kv.commands.row cimport BLOCKING, EXEC, Command
@@ -72,6 +72,8 @@ cdef inline int begin_timed_wait(Connection c) except -1:
     """The connection has begun to wait. Cold reads keep their own time."""
     if c.waiting == WAIT_DISK and not c.cold:
         await_cause(c, FOR_DISK_READ)
+    elif c.waiting == WAIT_ROOM and lacks_quota(c):
+        await_cause(c, FOR_EVICTION)
     elif c.waiting == WAIT_ROOM:
         await_cause(c, FOR_THROTTLE if c.traffic.slow_links else FOR_FLUSH)
     elif c.waiting == WAIT_LARGE:
@@ -81,6 +83,11 @@ cdef inline int begin_timed_wait(Connection c) except -1:
     elif c.waiting == WAIT_REPLICAS and c.generator is not None:
         await_cause(c, FOR_REPLICA)
     return 0
+
+
+cdef inline bint lacks_quota(Connection c) noexcept:
+    return c.traffic.quota is not None and c.traffic.quota.has_waiters and (
+        c.traffic.quota.is_cache[<uint8_t>c.keyspace.database])
 
 
 cdef inline int await_cause(Connection c, int awaited) except -1:
@@ -108,7 +115,7 @@ cdef inline void discount_attempts(Connection c, uint64_t asked_ms) noexcept:
     forget_waits(c)
     for at in range(WAITS_KEPT):
         ms = 0
-        if awaited_in(before.longest[at]) not in (FOR_PAUSE, FOR_THROTTLE, FOR_FLUSH):
+        if awaited_in(before.longest[at]) not in (FOR_PAUSE, FOR_THROTTLE, FOR_FLUSH, FOR_EVICTION):
             ms = min(left_ms, ms_in(before.longest[at]))
         add_wait(&c.waits, before.longest[at], ms_in(before.longest[at]) - ms)
         left_ms -= ms

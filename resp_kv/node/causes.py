@@ -36,6 +36,7 @@ CAUSES = {
     Awaited.FOR_THROTTLE: Cause("throttle", "the write throttle"),
     Awaited.FOR_LOOP: Cause("busy", "a busy event loop"),
     Awaited.FOR_PAUSE: Cause("pause", "the end of a client pause"),
+    Awaited.FOR_EVICTION: Cause("eviction", "room in the cache"),
 }
 REMEDIES = {
     "execution": "Use cheaper commands, or smaller keys.",
@@ -44,5 +45,6 @@ REMEDIES = {
     "lock": "Earlier commands held the key: look for a hot key, or for why those were slow.",
     "disk": "Check that disk, and the setting maxmemory.",
     "throttle": "Writes come faster than compaction or the network takes them: see section Loop of INFO.",
+    "eviction": "Writes come faster than eviction makes room: raise eviction-disk-bytes, or add nodes.",
     "busy": "Look for a long command there, or for a lack of CPU.",
 }

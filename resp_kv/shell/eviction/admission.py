@@ -73,7 +73,8 @@ class Admission:
             self.overdraft_bytes, self.overdrawn_ms = max(excess_bytes, self.overdraft_bytes // 2), now_ms
         return min(2 * self.overdraft_bytes, int(MARGIN_MAX * self.bound_bytes))
 
-    def grant(self, folder_room_bytes: int) -> None:
+    def grant(self, folder_room_bytes: int) -> int:
+        """Return the room of the writers, which an estimate may make smaller than that of the folder."""
         now_ms, room_bytes = self.node.monotonic_ms, self.room_for_writers(folder_room_bytes)
         if room_bytes < LEAST_ROOM * self.bound_bytes:
             room_bytes = 0
@@ -85,6 +86,7 @@ class Admission:
         self.granted_bytes = grant_for(room_bytes, self.bound_bytes)
         self.eviction.grant(self.granted_bytes, hindrance and REFUSAL.format(hindrance),
                             is_urgent=room_bytes <= 0 or self.is_busy)
+        return room_bytes
 
     def room_for_writers(self, room_bytes: int) -> int:
         """Where the bound cannot hold for now, writers only must not outrun the evictor: beside databases

@@ -26,6 +26,7 @@ PROVE_AWAITING, WARN_AWAITING = 0.02, 0.1
 STEP_BYTES_MAX = 64 << 20
 FLUSHED_LOGS = 4                   # a longer log is from before the bound, and is being flushed
 HURRY_MS = 500                     # without any room, after which every gain is worth its work
+WARN_MS = 5000                     # and after which `status` says so
 
 
 class EvictionService:
@@ -96,9 +97,9 @@ class EvictionService:
         bound_bytes = self.bound_bytes
         room_bytes = bound_bytes - self.usage.peak_bytes() - self.admission.margin_bytes()
         self.follow_estimates()
-        self.admission.grant(room_bytes)
+        is_short = min(room_bytes, self.admission.grant(room_bytes)) < REWRITE_ROOM * bound_bytes
         self.evictor.advance()
-        if self.usage.stored_bytes() >= FLOOR * bound_bytes or room_bytes < REWRITE_ROOM * bound_bytes:
+        if is_short or self.usage.stored_bytes() >= FLOOR * bound_bytes:
             self.server.space.note_shortage()
             self.estimator.is_needed = True
             self.estimate_if_due()
@@ -145,10 +146,13 @@ class EvictionService:
             self.unsampled = evictor.freed_bytes, self.quota.spent_bytes
 
     def excess_bytes(self) -> int:
-        """Where no room comes for long, something holds dead data, and live data has to make up for it."""
+        """Live data has to make up for room that cannot come back, as when large values need it to be
+        merged, and for room that has not come for long, because something holds dead data."""
         contents, bound_bytes = self.contents, self.bound_bytes
         excess = contents.excess_bytes(bound_bytes, expects_repair=not self.estimator.latest().absent_nodes)
-        if self.admission.waited_ms >= STALLED_MS and not contents.has_too_many_tombstones(bound_bytes):
+        has_dead_data = contents.dead + contents.awaiting >= REWRITE_DEAD * bound_bytes
+        is_stuck = self.admission.waited_ms >= (STALLED_MS if has_dead_data else HURRY_MS)
+        if is_stuck and not contents.has_too_many_tombstones(bound_bytes):
             return max(excess, min(contents.caches, self.step_bytes // 4))
         return excess
 
@@ -182,4 +186,6 @@ class EvictionService:
                     f"within eviction-disk-bytes of {size(bound_bytes)}. Raise it or add nodes")
         if self.estimator.latest().absent_nodes and contents.awaiting >= WARN_AWAITING * bound_bytes:
             return self.admission.about_tombstones()
-        return self.admission.hindrance() or self.eviction.obstacle
+        waited_ms = self.admission.waited_ms
+        stall = f"writers of the cache have had no room for {waited_ms // 1000} s. Raise eviction-disk-bytes"
+        return self.admission.hindrance() or self.eviction.obstacle or (stall if waited_ms >= WARN_MS else "")

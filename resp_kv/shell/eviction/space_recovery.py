@@ -16,6 +16,7 @@ SHARE_RISE, SHARE_FALL = 1.5, 0.7                  # after a pass that has repla
 OVERSIZE = 6                       # times the size of new tables
 REST_S = 0.02
 FRUITLESS_REST, UNHURRIED_REST = 2, 10             # times as long as a pass took
+URGENT_REST_S_MAX = 0.5            # since writers wait meanwhile
 PROOF_LOOK_S, PROOF_PERIOD_S = 0.02, 2.0
 
 
@@ -26,10 +27,13 @@ class SpaceRecovery:
         self.server, self.on_progress = server, on_progress
         self.garbage_share = GARBAGE_SHARE
         self.is_rewriting = self.is_proving = False
+        self.rested_s = self.urgently_rested_s = 0.0       # when the next pass of each kind may begin
         self.unsplit_bytes = 0             # of the largest table that a split has left
 
     def rewrite_tables(self, *, is_urgent: bool) -> None:
-        if not self.is_rewriting:
+        """The rest after an unhurried pass never holds up an urgent one."""
+        due_s = self.urgently_rested_s if is_urgent else self.rested_s
+        if not self.is_rewriting and self.server.loop.time() >= due_s:
             self.is_rewriting = True
             self.server.start(self.rewrite(is_urgent))
 
@@ -55,14 +59,15 @@ class SpaceRecovery:
         try:
             work = Pass(self.garbage_share if is_urgent else GARBAGE_SHARE, is_brief=True)
             has_replaced = await self.server.reclaimer.reclaim_all(work)
-            background.lacks_room = False
-            share = work.share * (SHARE_RISE if has_replaced else SHARE_FALL)
-            self.garbage_share = min(GARBAGE_SHARE, max(GARBAGE_SHARE_MIN, share))
-            if not is_urgent or not has_replaced:
-                rest = FRUITLESS_REST if is_urgent else UNHURRIED_REST
-                await asyncio.sleep(max(REST_S, rest * (self.server.loop.time() - began_s)))
         finally:
-            self.is_rewriting = False
+            background.lacks_room = self.is_rewriting = False
+        share = work.share * (SHARE_RISE if has_replaced else SHARE_FALL)
+        self.garbage_share = min(GARBAGE_SHARE, max(GARBAGE_SHARE_MIN, share))
+        now_s = self.server.loop.time()
+        took_s = now_s - began_s
+        self.rested_s = now_s + max(REST_S, UNHURRIED_REST * took_s)
+        if is_urgent and not has_replaced:
+            self.urgently_rested_s = now_s + min(URGENT_REST_S_MAX, max(REST_S, FRUITLESS_REST * took_s))
         self.on_progress()
 
     async def split(self, bytes_max: int) -> None:

@@ -42,7 +42,7 @@ def key_of(number: int) -> bytes:
 def send(client: Redis, commands: Iterable[Command]) -> list[Any]:
     pipeline = client.pipeline(transaction=False)
     for command in commands:
-        pipeline.execute_command(*command)
+        pipeline.execute_command(*command)  # type: ignore[no-untyped-call]
     return pipeline.execute()
 
 

@@ -11,3 +11,4 @@ class Awaited(IntEnum):
     FOR_THROTTLE = 8
     FOR_LOOP = 9
     FOR_PAUSE = 10
+    FOR_EVICTION = 11

@@ -25,6 +25,7 @@ from tests.e2e.eviction.cache import (
 )
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import free_port
+from tests.io_counts import read_bytes
 
 ROOT = Path(__file__).parents[3]
 LONG = [pytest.mark.long, pytest.mark.timeout(3600)]      # ten times the bound takes many minutes
@@ -121,6 +122,27 @@ def test_other_databases_may_pass_the_bound(make_node):
     assert key_count(node, 1) == len(kept)
     told = CliRunner().invoke(app, ["doctor", "--at", f"127.0.0.1:{node.port}"]).output
     assert "databases that do not evict take" in " ".join(told.split())
+
+
+def test_writers_go_on_after_a_flush_of_the_other_databases(make_node):
+    node = make_node(*evicting())
+    fill([node], strings(10_000), 0.9 * BOUND, database=1)
+    eventually(lambda: "do not evict" in node.client().info("resp_kv")["eviction_warning"])
+    node.client().flushall()
+    assert CliRunner().invoke(app, ["reclaim", "--at", f"127.0.0.1:{node.port}"]).exit_code == 0
+    written, error = fill([node], strings(10_000), 0.5 * BOUND)
+    assert error is None and key_count(node) == len(written)
+
+
+def test_the_reads_of_eviction_follow_the_bytes_written(make_node):
+    node = make_node(*evicting())
+    fill([node], strings(MIB), BOUND)
+    pid = node.client().info("server")["process_id"]
+    before = read_bytes(pid)
+    with watching([node]) as peaks:
+        _, error = fill([node], strings(MIB), BOUND)
+    assert error is None and peaks[0] <= BOUND
+    assert read_bytes(pid) - before < 15 * BOUND
 
 
 def test_a_checkpoint_and_the_kept_log_do_not_empty_the_cache(make_node):

@@ -8,6 +8,7 @@ import pytest
 from engine import Options
 from engine.entries.record import Record
 from engine.garbage.survey import Survey
+from tests.io_counts import read_bytes
 
 KEYS = [b"key:%04d" % number for number in range(400)]
 VALUE_BYTES = 8000
@@ -164,3 +165,18 @@ def test_a_total_share_leaves_wasteful_tables_alone_until_much_of_all_is_dead(en
     lenient = survey(engine, 0, engine.greatest_hlc + 1, total_share=0.2)
     assert (lenient.has_work, lenient.has_left_garbage) == (has_work, not has_work)
     assert reclaim(engine) < FULL_BYTES * 1.05
+
+
+def test_large_values_are_read_once_for_all_surveys(engine):
+    rng, size = random.Random(1), 200_000
+    for keys in (KEYS[:20], KEYS[:20:4]):
+        for key in keys:
+            engine.put(key, rng.randbytes(size), 100 if key == KEYS[1] else 0)
+        engine.flush()
+    engine.delete(KEYS[2])
+    engine.flush()
+    first, before = survey(engine, 100, engine.greatest_hlc + 1), read_bytes()
+    assert survey(engine, 100, engine.greatest_hlc + 1).shares == first.shares
+    assert read_bytes() - before < size
+    dead_bytes = sum(first.shares[table.number] * table.file_bytes for table in engine.version.tables())
+    assert 6 * size < dead_bytes < 8 * size

@@ -5,6 +5,7 @@ from contextlib import closing
 
 import pytest
 
+from resp_kv.node.write_quota import WriteQuota
 from tests.resp_kv.rig import encode
 from tests.resp_kv.shell.sockets.test_driver import Served, read
 
@@ -23,6 +24,16 @@ def fill_link(served):
     return release
 
 
+def fill_cache(served):
+    def release():
+        served.node.traffic.quota = None
+        served.driver.resume_writers()
+
+    served.node.traffic.quota = WriteQuota()
+    served.node.traffic.quota.use_databases(b"\1" * 256)
+    return release
+
+
 def pause(served):
     def release():
         served.node.unpause()
@@ -32,8 +43,8 @@ def pause(served):
     return release
 
 
-@pytest.mark.parametrize(("hold", "cause"),
-                         [(throttle, "throttle"), (fill_link, "throttle"), (pause, "pause")])
+@pytest.mark.parametrize(("hold", "cause"), [
+    (throttle, "throttle"), (fill_link, "throttle"), (fill_cache, "eviction"), (pause, "pause")])
 def test_only_the_command_that_was_held_up_has_the_wait(tmp_path, hold, cause):
     with closing(Served(tmp_path)) as served:
         sock, release = served.connect(), hold(served)

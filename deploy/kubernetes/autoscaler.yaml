@@ -1,5 +1,5 @@
 # Grows and shrinks the cluster of cluster.yaml with its load: kubectl apply -f autoscaler.yaml
-# docs/internals/autoscaler.md explains the policy; kubectl logs deploy/kv-autoscaler shows every decision.
+# docs/reference/autoscaler.md explains the policy; kubectl logs deploy/kv-autoscaler shows every decision.
 
 apiVersion: v1
 kind: ConfigMap

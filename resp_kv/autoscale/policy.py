@@ -12,7 +12,7 @@
     [grow]
     after-seconds = 60
 
-What is not there has the default that stands below. docs/internals/autoscaler.md explains each.
+What is not there has the default that stands below. docs/reference/autoscaler.md explains each.
 """
 
 import dataclasses

@@ -1,4 +1,4 @@
-"""The shared users of a cluster as a value that nodes merge (docs/internals/shared-users.md).
+"""The shared users of a cluster as a value that nodes merge (docs/reference/shared-users.md).
 
 A set of users is a map from keys to ACL rules. No rules means that the key is absent:
 

@@ -59,7 +59,7 @@ def test_a_missing_page_or_heading_is_noticed(tmp_path):
 
 
 def test_every_page_is_in_its_table_of_contents():
-    for index in ROOT / "docs/index.md", ROOT / "docs/internals/README.md":
+    for index in ROOT / "docs/index.md", ROOT / "docs/internals/README.md", ROOT / "docs/reference/README.md":
         listed = re.findall(r"\]\(([^)#]+)", index.read_text())
         assert {page.name for page in index.parent.glob("*.md")} - {index.name, *listed} == set()
 

@@ -186,7 +186,7 @@ class UserSharing(PeerProtocol):
     def share(self) -> SharedUsers:
         if not (self.is_wanted or self.is_standalone):
             log.warning("cluster-shared-users is no, but this node shares its users, because its cluster has "
-                        "begun to (docs/internals/shared-users.md)")
+                        "begun to (docs/reference/shared-users.md)")
         shared = self.node.others.shared_users = SharedUsers(self.local, self.saved)
         self.local.register(shared)
         self.local.register(shared.levels)

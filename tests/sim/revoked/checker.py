@@ -1,4 +1,4 @@
-"""What docs/security.md and docs/internals/shared-users.md promise of a revoked login.
+"""What docs/security.md and docs/reference/shared-users.md promise of a revoked login.
 
 No password is given out twice. So once a revocation is acknowledged, a login with that password is wrong
 wherever the manual says that the node knows of it:

@@ -4,7 +4,7 @@ It is the scenario `waiting` in two data centres of three replicas. Clients wait
 pushes go through the log of their data centre. All pops still share one log, so all checkers hold.
 
 Its collections stay small. One that a local push makes large is written anew, which brings back what the
-other log has just popped (docs/internals/merging.md).
+other log has just popped (docs/reference/merging.md).
 """
 
 from unittest.mock import patch

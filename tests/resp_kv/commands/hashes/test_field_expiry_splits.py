@@ -1,4 +1,4 @@
-"""Field deadlines after both sides of a split have written a hash: docs/internals/merging.md."""
+"""Field deadlines after both sides of a split have written a hash: docs/reference/merging.md."""
 
 import random
 

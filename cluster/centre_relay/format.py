@@ -1,4 +1,4 @@
-"""The frames of the centre relay. docs/decisions/0076-centre-relay.md has the design.
+"""The frames of the centre relay. docs/decisions/0078-data-centres.md has the design.
 
     sender --PASS_ON--> relay --PASSED--> replica        the frame itself, which crosses once
     sender --PLACEHOLDER----------------> replica        its place among the frames of that connection

@@ -1,4 +1,4 @@
-"""Which entries a consumer group has finished (docs/decisions/0033-receipts-of-groups.md).
+"""Which entries a consumer group has finished (docs/decisions/0008-merge-on-write.md).
 
     receipt    hlc:u64 actor:u64  ->  id*
 

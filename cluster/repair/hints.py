@@ -21,7 +21,7 @@ partition gets them with the target: what is handed over behind its back it woul
 request, and the next one waits for the pace that clients leave (pace.py); where the target takes long, REST
 times as long as it took.
 
-An append-only log for each target is the usual way; docs/decisions/0009-hints-in-the-store.md says why
+An append-only log for each target is the usual way; docs/decisions/0011-anti-entropy.md says why
 this is one without being a file.
 
 Sources: DeCandia et al., "Dynamo", 2007, section 4.6; Cassandra's hints and their window.

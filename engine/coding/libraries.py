@@ -1,7 +1,7 @@
 """Where the C functions of Zstandard and CRC32C are, in the libraries that two Python packages bring along.
 
 Flushes and compactions call them for every block, without the GIL; through the packages' own Python doors
-they would need it for each call, and wait for it up to 5 ms (docs/decisions/0014). Both libraries have kept
+they would need it for each call, and wait for it up to 5 ms (docs/decisions/0003). Both libraries have kept
 the functions used here for years; which copy is used makes no difference to the files.
 
     CRC32C      libcrc32c, which google-crc32c's extension module is linked to; else crc32c.pyx's own

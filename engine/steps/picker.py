@@ -39,7 +39,7 @@ merge that must fail does not keep back the rewrites that would free space. Leve
 table, or its smallest tables are merged.
 
 Left out: tiered compaction in general (fewer writes, more tables per read). See
-docs/decisions/0004-compaction.md.
+docs/decisions/0003-segmented-tables.md.
 """
 
 from bisect import bisect_left, bisect_right

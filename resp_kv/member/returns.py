@@ -1,7 +1,7 @@
 """When a member that was down gets its slots back, and when clients are redirected to it.
 
 A returned member is a replica at once, and coordinates its partitions as soon as it has caught up. Only the
-map of slots waits, because cluster clients are not ready for the member (decision 0065):
+map of slots waits, because cluster clients are not ready for the member (decision 0034):
 
     down          other replicas are the masters of its slots
     waiting       it is a master without slots. Lettuce doubles the delay between its attempts to reconnect,

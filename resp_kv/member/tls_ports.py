@@ -1,4 +1,4 @@
-"""Members tell each other their TLS ports, which the tools need (decision 0069). The call (peer_calls.py) is
+"""Members tell each other their TLS ports, which the tools need (decision 0034). The call (peer_calls.py) is
 
     TLS-PORT node-id port       where the caller speaks TLS with clients
 """

@@ -4,7 +4,7 @@ Unsynced writes belong to the kernel's superblock, which all mounts of a file sy
 restarts gets a new mount of the same superblock, so a mount id would be the wrong evidence.
 
 ext4, XFS and Btrfs have a folder in /sys/fs for just as long as the superblock lives. The kernel counts the
-inode numbers of such folders upwards, and shows the same ones in every namespace (decision 0067).
+inode numbers of such folders upwards, and shows the same ones in every namespace (decision 0039).
 """
 
 import contextlib

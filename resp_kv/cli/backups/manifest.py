@@ -4,7 +4,7 @@
     "absent"    the members that were not, each with its "reason". A backup that has any is *partial*
 
 Two majorities of a partition's replicas have one in common. So a majority of complete replicas has every
-write that a majority has acknowledged, and the other members can be refilled from it (decision 0066).
+write that a majority has acknowledged, and the other members can be refilled from it (decision 0053).
 """
 
 from collections.abc import Iterable, Sequence

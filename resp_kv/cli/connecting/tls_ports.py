@@ -3,7 +3,7 @@
 A member is named by the address that it announces, which has its plain port if there is one. KV.NODES and
 KV.TOPOLOGY STATUS add its `tls-port`. That is missing for a member before 0.5.0, and for one that the asked
 node has not heard since its own start. Such a member is taken to be set up like the asked node, which its
-node id has to confirm, or is asked on its plain port. No password is ever sent there. See decision 0069.
+node id has to confirm, or is asked on its plain port. No password is ever sent there. See decision 0034.
 """
 
 import re

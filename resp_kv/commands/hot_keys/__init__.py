@@ -1,1 +1,1 @@
-"""HOTKEYS: which keys and partitions take the most calls, time and bytes (decision 0088)."""
+"""HOTKEYS: which keys and partitions take the most calls, time and bytes (decision 0087)."""

@@ -1,4 +1,4 @@
-"""How a cluster with separate users begins to share them, at `resp-kv cluster upgrade` (decision 0071).
+"""How a cluster with separate users begins to share them, at `resp-kv cluster upgrade` (decision 0072).
 
     COMPARE baseline    the users of the node that the operator has asked. The reply is an Answer in JSON
 

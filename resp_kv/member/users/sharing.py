@@ -1,4 +1,4 @@
-"""Decides whether a member shares its users (decision 0071). If it does, shared.py does the work.
+"""Decides whether a member shares its users (decision 0072). If it does, shared.py does the work.
 
     it has shared before, or is standalone      it shares from its start
     cluster version 6, and no record of users   it shares with a provisional baseline, as a founder does

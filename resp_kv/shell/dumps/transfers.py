@@ -7,7 +7,7 @@ So nearly every failure is an error reply before the first byte of the file, and
 output by then. A later one closes the connection short of the length or the mark. The mark is used although
 the length is known, because only then does redis-cli cut off the rest of a longer file that it overwrites.
 
-docs/decisions/0064-sync.md has the reasons for this design.
+docs/decisions/0053-copying-data.md has the reasons for this design.
 """
 
 import asyncio

@@ -17,7 +17,7 @@ A report overwrites what its receiver has heard before, so it goes only over lin
 compared. Under `always` it leaves before the answers that its sync releases. Any report after a snapshot
 reveals that snapshot, so a busy member sends only some.
 
-docs/decisions/0097-rolled-back-folders.md has the reasons and the limits.
+docs/decisions/0039-disk-faults.md has the reasons and the limits.
 """
 
 import logging

@@ -16,7 +16,7 @@ statvfs cannot say what this process may still allocate. It knows nothing of quo
 more than `f_bavail`, but less than `f_bfree`. So only an attempt decides whether the disk is full. While it
 is, only what the reserve holds counts as available, and the files that steps replace refill it directly.
 
-See docs/decisions/0039-full-disk.md.
+See docs/decisions/0039-disk-faults.md.
 """
 
 import asyncio

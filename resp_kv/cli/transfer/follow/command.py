@@ -4,7 +4,7 @@
     a record       goes on from its checkpoint, once the lease of the last import has run out
     the switch     releases the held deadlines, tells the user, and then deletes the import's own keys
 
-docs/decisions/0053-following-a-live-redis.md has the design.
+docs/decisions/0053-copying-data.md has the design.
 """
 
 import sys

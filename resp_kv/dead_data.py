@@ -68,7 +68,7 @@ class DeadData:
 
     @classmethod
     def from_fields(cls, fields: Mapping[str, Any]) -> "DeadData | None":
-        """Return None for a node that has no estimate yet, or is older than 0.5.0."""
+        """Return None for a node that has no estimate yet."""
         if not int(fields.get("dead_estimated_ms", 0)):
             return None
         return cls(int(fields["dead_reclaimable_bytes"]),

@@ -17,6 +17,7 @@ from typing import Any
 
 from resp_kv.cli.connecting import environment
 from resp_kv.cli.connecting.causes import PROBE_S, Rejected, Remedies, network_cause, tls_cause
+from resp_kv.cli.connecting.releases import check_release
 from resp_kv.cli.connecting.tls_ports import INFO, TlsPorts, split_address
 from resp_kv.cli.failure import Failure
 from resp_kv.config.sentinel import TOOL_NAME
@@ -44,32 +45,16 @@ class MissingRight(Rejected):
 
 
 class Unsupported(Failure):
-    """The server is a Redis, or a resp-kv that is too old for this tool."""
+    """The server is a Redis."""
 
 
 class UnknownCommand(Failure):
     """The server does not have the command."""
 
 
-class Fields(dict):
-    """A map that a node has sent. A field that the node's version lacks raises Unsupported, not KeyError."""
-
-    def __init__(self, address, pairs):
-        super().__init__(pairs)
-        self.address = address
-
-    def __missing__(self, name):
-        raise too_old(self.address, f"does not report {name}")
-
-
 def sentence_in(info: Mapping[str, str], name: str) -> str:
     """Return a field of INFO, or "", with the commas and equals signs that INFO has escaped."""
     return info.get(name, "").replace(r"\x2c", ",").replace(r"\x3d", "=")
-
-
-def too_old(address, lack):
-    return Unsupported(f"{address} runs an older resp-kv, which {lack}: update it (docs/upgrading.md), or "
-                       "use the tools of its own version")
 
 
 def not_ours(address):
@@ -130,8 +115,12 @@ class Connection:
         if password == "":
             password = environment.password()
         try:
-            self.ask("HELLO", "3", *(("AUTH", self.user, password) if password else ()),
-                     "SETNAME", TOOL_NAME)
+            hello = self.ask("HELLO", "3", *(("AUTH", self.user, password) if password else ()),
+                             "SETNAME", TOOL_NAME)
+            if not isinstance(hello, dict):
+                raise NoAnswer("its reply to HELLO is no map")
+            if "resp_kv_version" in hello:
+                check_release(self.address, hello["resp_kv_version"])
         except Failure as failure:
             self.__exit__()
             if type(failure) is Failure:           # such as protected mode, or too many clients
@@ -175,7 +164,7 @@ class Connection:
             # Every resp-kv has HELLO and INFO.
             if words[0] in ("HELLO", "INFO") or "resp_kv_version:" not in self.ask("INFO", "server"):
                 raise not_ours(self.address) from None
-            raise too_old(self.address, f"has no {words[0]}") from None
+            raise
         except (OSError, EOFError, ValueError) as error:
             raise NoAnswer(f"{self.address} does not answer: {network_cause(error)}") from error
         if self.tls and words == ("KV.TOPOLOGY", "STATUS") and not raw:
@@ -196,7 +185,7 @@ class Connection:
             text = None if count < 0 else self.bulk(count)[4 if kind == b"=" else 0:]
             return text if raw or text is None else text.decode("utf-8", "replace")
         if kind == b"%":
-            return Fields(self.address, [(self.reply(raw), self.reply(raw)) for _ in range(count)])
+            return {self.reply(raw): self.reply(raw) for _ in range(count)}
         if kind in (b"*", b"~"):
             return [self.reply(raw) for _ in range(count)]
         raise ValueError(f"a reply that begins with {kind!r}")

@@ -56,8 +56,6 @@ class NodeCopy:
             self.note_incomplete(node)
             started = node.ask("KV.BACKUP", "START", 0)
         self.moment_ms, self.shift_ms = started["moment-ms"], started.get("shift-ms", 0)
-        if "hlc" not in started:
-            raise Failure(f"{self.address} runs an older resp-kv: update it, or back up with its version")
         return started["hlc"]
 
     def cut(self, hlc):

@@ -75,27 +75,19 @@ def lineage_of(cluster_id: str | None) -> str:
     return (cluster_id or "")[-LINEAGE_DIGITS:]
 
 
-def open_location(location: str, attempts: list[dict[str, Any]]) -> Any:
-    """Return fsspec's file system and root, with the first options that work. Raises what the last raise."""
-    import fsspec
-
-    for options in attempts[:-1]:
-        with contextlib.suppress(Exception):
-            return fsspec.url_to_fs(location, use_listings_cache=False, **options)
-    return fsspec.url_to_fs(location, use_listings_cache=False, **attempts[-1])
-
-
 class Target:
     """Whatever goes wrong with the place is a Failure. `url` is without its password."""
 
     def __init__(self, url):
-        location, attempts = location_of(url)
+        import fsspec
+
+        location, options = location_of(url)
         self.given, url = url, without_passwords(url, [url])
         scheme, colon, rest = location.partition(":")
         if colon and scheme in BUCKET_PROTOCOLS and not rest.startswith(("//", ":")):
             raise Failure(f"{url} is not a valid backup destination: write {scheme}://BUCKET/FOLDER")
         try:
-            self.files, self.root = open_location(location, attempts)
+            self.files, self.root = fsspec.url_to_fs(location, use_listings_cache=False, **options)
         except ImportError as error:
             raise Failure(f"{url} needs another package: {error}") from None
         except (ValueError, OSError) as error:

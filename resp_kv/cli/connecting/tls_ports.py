@@ -1,9 +1,9 @@
 """The port at which each member of a cluster speaks TLS.
 
 A member is named by the address that it announces, which has its plain port if there is one. KV.NODES and
-KV.TOPOLOGY STATUS add its `tls-port`. That is missing for a member before 0.5.0, and for one that the asked
-node has not heard since its own start. Such a member is taken to be set up like the asked node, which its
-node id has to confirm, or is asked on its plain port. No password is ever sent there. See decision 0034.
+KV.TOPOLOGY STATUS add its `tls-port`. That is missing for a member that the asked node has not heard since
+its own start. Such a member is taken to be set up like the asked node, which its node id has to confirm, or
+is asked on its plain port. No password is ever sent there. See decision 0034.
 """
 
 import re
@@ -72,8 +72,8 @@ class TlsPorts:
             attempt = str(failure)
         if is_alike and (port := ask_plain_port(address, timeout_s)):
             return port
-        raise Rejected(f"cannot find the tls-port of {address[0]}:{address[1]} ({attempt}). Nodes announce "
-                       "it from release 0.5.0 on. Give all nodes the same ports, or use the plain port")
+        raise Rejected(f"cannot find the tls-port of {address[0]}:{address[1]} ({attempt}). Give all nodes "
+                       "the same ports, or use the plain port")
 
 
 def ask_plain_port(address: Address, timeout_s: float) -> int:

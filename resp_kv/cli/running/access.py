@@ -4,7 +4,6 @@ Whether a login is needed is tested with a connection that sends none. It goes t
 anyway, since all client ports of a node have the same users. The settings tell who can reach those ports.
 """
 
-import ssl
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -32,12 +31,9 @@ Remark = tuple[bool, str]                  # whether it is a fault, and the sent
 def access_to(node: Connection, info: Mapping[str, str]) -> dict[str, Any]:
     """Return the facts that `of_access` needs beside the settings. Raises Failure."""
     expiry_s = info.get("tls_certificate_expiry") or None
-    if expiry_s is None and isinstance(node.sock, ssl.SSLSocket):      # before 0.5.0
-        not_after = str((node.sock.getpeercert() or {})["notAfter"])
-        expiry_s = str(int(ssl.cert_time_to_seconds(not_after)))
     return {"is_remote": not is_loopback(node.sock.getsockname()[0]), "is_open": is_open(node),
             "expiry_s": None if expiry_s is None else int(expiry_s),
-            "expiring": info.get("tls_certificate_directive", "tls-cert-file")}
+            "expiring": info.get("tls_certificate_directive")}
 
 
 def is_open(node: Connection) -> bool:

@@ -14,7 +14,7 @@ COLUMNS = ("dc", "nodes up", "round trip", "backlog", "oldest", "partitions behi
 
 
 class Centre(NamedTuple):
-    """A backlog is None while a node of release 0.4.0, which reports none, is among those that answer."""
+    """A backlog is None while a node that answers reports none for this centre, as when it is joining."""
 
     dc: str
     nodes: int

@@ -1,7 +1,7 @@
 """What `status` and `doctor` say about system clocks that differ from the cluster's time.
 
 The remedy depends on whether most nodes share the offset, so all nodes are judged together. Decision 0015 has
-the rules. A node before 0.6.0 reports only its correction, and follows no shared step by itself.
+the rules.
 """
 
 from collections.abc import Iterator, Mapping
@@ -46,10 +46,7 @@ def about_shared_step(sharers: Told, lead_ms: int, member_count: int) -> str:
     if lead_ms < 0:
         return (f"{fact}, which follows a step back only from cluster version 6. If those clocks are wrong, "
                 "correct them. If they are right, run `resp-kv cluster upgrade` before you restart nodes")
-    steady_ms = [int(info["clock_steady_ms"]) for info in sharers.values() if "clock_steady_ms" in info]
-    if 2 * len(steady_ms) <= member_count:
-        return (f"{fact}, and nodes before 0.6.0 do not follow such a step. If those clocks are wrong, set "
-                "them back. If they are right, upgrade most nodes, or stop all nodes and start them again")
+    steady_ms = [int(info["clock_steady_ms"]) for info in sharers.values()]
     left_ms = STEADY_MS - sorted(steady_ms, reverse=True)[member_count // 2]
     return (f"{fact}, which will follow in about {max(1, left_ms // 1000)} s, so that older TTLs lose as "
             "much. If that step was a mistake, set the time back now; if not, wait")

@@ -1,4 +1,4 @@
-"""What `status`, `doctor` and `scrub` say about damaged blocks. Nodes before 0.4.0 report none."""
+"""What `status`, `doctor` and `scrub` say about damaged blocks."""
 
 from collections.abc import Iterator, Mapping
 

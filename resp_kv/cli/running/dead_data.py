@@ -35,4 +35,4 @@ def lines_about(dead: Mapping[str, Any], command: str) -> Iterator[str]:
     for holder in dead["holders"]:
         yield f"  {holder['advice']}"
     if dead["without_estimate"]:
-        yield f"  not counted, as just started or older than 0.5.0: {', '.join(dead['without_estimate'])}"
+        yield f"  not counted, as just started: {', '.join(dead['without_estimate'])}"

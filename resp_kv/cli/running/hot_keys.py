@@ -43,8 +43,7 @@ def show_hot_keys(hot: dict[str, Any]) -> None:
     say()
     print_table((*FIGURES, "nodes"), map(cells_of, hot["partitions"]), right=FIGURES)
     if hot["missing"]:
-        say(f"The clients of {', '.join(hot['missing'])} are not counted: "
-            "no answer, or a release before 0.5.0.")
+        say(f"The clients of {', '.join(hot['missing'])} are not counted: no answer.")
 
 
 def shortened(key: str) -> str:

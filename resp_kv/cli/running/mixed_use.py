@@ -3,7 +3,6 @@
 Such a database has one log over all replicas, and one in each data centre for the LOCAL levels. Use of both
 kinds is a finding, since the clients at QUORUM then lose their guarantees. Local logs alone give a
 recommendation, as they suit caches. So do the configured levels, which may be meant for other databases.
-Nodes before release 0.5.0 do not tell what their clients have done.
 """
 
 from collections.abc import Iterator, Mapping, Sequence

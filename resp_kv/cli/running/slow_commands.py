@@ -22,28 +22,18 @@ Entry = dict[str, Any]
 
 def slow_commands_of(node: Any, now_s: int) -> list[Entry] | None:
     """Return the recent entries of a Connection's node, or None if the user may not see them. `now_s` is that
-    node's time. An older release has only SLOWLOG GET, and tells no causes. Raises NoAnswer."""
-    explained = ask_log(node, "EXPLAIN")
-    entries: list[Entry]
-    if explained is not None:
-        entries = [{name.decode(): key_text(value) if name == b"key" and value else as_text(value)
-                    for name, value in one.items()} for one in explained]
-    elif (plain := ask_log(node, "GET")) is not None:
-        entries = [dict(zip(("id", "time", "usec", "command", "client", "name"), as_text(one), strict=False))
-                   for one in plain]
-    else:
-        return None
-    return [{**entry, "at": node.address, "age_s": max(0, now_s - entry["time"])}
-            for entry in entries if now_s - entry["time"] <= RECENT_S and entry["name"] != TOOL_NAME]
-
-
-def ask_log(node: Any, subcommand: str) -> Any:
+    node's time. Raises NoAnswer."""
     try:
-        return node.ask("SLOWLOG", subcommand, ENTRIES_MAX, raw=True)
+        explained = node.ask("SLOWLOG", "EXPLAIN", ENTRIES_MAX, raw=True)
     except NoAnswer:
         raise
     except Failure:
         return None
+    entries: list[Entry] = [
+        {name.decode(): key_text(value) if name == b"key" and value else as_text(value)
+         for name, value in one.items()} for one in explained]
+    return [{**entry, "at": node.address, "age_s": max(0, now_s - entry["time"])}
+            for entry in entries if now_s - entry["time"] <= RECENT_S and entry["name"] != TOOL_NAME]
 
 
 def as_text(value: Any) -> Any:
@@ -82,4 +72,4 @@ def lines_about_slow_commands(nodes: list[dict[str, Any]]) -> Iterator[str]:
     if left_out:
         yield f"slow: {left_out} more with other causes, which --json lists"
     if hidden := [node["address"] for node in nodes if node["slow_commands"] is None]:
-        yield f"slow commands were not read on {', '.join(hidden)}: this user may not run SLOWLOG"
+        yield f"slow commands were not read on {', '.join(hidden)}: this user may not run SLOWLOG EXPLAIN"

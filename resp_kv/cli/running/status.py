@@ -12,7 +12,7 @@ from functools import partial
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from resp_kv.cli.asking import Connection, Fields, MissingRight, NoAnswer, Unsupported, not_ours
+from resp_kv.cli.asking import Connection, MissingRight, NoAnswer, Unsupported, not_ours
 from resp_kv.cli.connecting.causes import Rejected
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import console, escape, print_table, say
@@ -164,7 +164,7 @@ def is_member(info):
 
 def is_joining(info: Mapping[str, str]) -> bool:
     """Return whether this is the INFO of a node that has no confirmed topology yet. One with an empty disk
-    gossips meanwhile, so the others take it for up. Every release adds this field when it has joined."""
+    gossips meanwhile, so the others take it for up. It adds this field when it has joined."""
     return is_member(info) and "coordinated_reads" not in info
 
 
@@ -175,7 +175,7 @@ def by_address(member):
 
 def info_of(node, *sections):
     lines = node.ask("INFO", *(sections or SECTIONS)).splitlines()
-    return Fields(node.address, [line.partition(":")[::2] for line in lines if ":" in line])
+    return dict(line.partition(":")[::2] for line in lines if ":" in line)
 
 
 # -- the verdict ----------------------------------------------------------------------------------
@@ -259,9 +259,6 @@ def complaints_about(address, info):
         yield (f"{address} may have lost writes, and counts for no quorum in {held_up} partitions until "
                "their other replicas are back. If clients get errors and those cannot return, give up what "
                "only they have: resp-kv repair --accept-loss")
-    elif int(info.get("repair_partitions_refilling", 0)) and "transfers" not in info:
-        yield (f"{address} is copying its data from the others (partitions left: "
-               f"{info['repair_partitions_refilling']})")
     yield from obstacles_in(address, info)
 
 

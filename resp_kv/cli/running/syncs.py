@@ -16,7 +16,7 @@ Times = dict[str, dict[str, int]]
 
 
 def sync_times(told: Mapping[str, Mapping[str, str]]) -> Times:
-    """Return {address: its FIELDS of INFO}. An older release has none, nor has a node that never synced."""
+    """Return {address: its FIELDS of INFO}. A node of 0.6.0 has none, nor has one that never synced."""
     return {address: {name: int(info[name]) for name in FIELDS}
             for address, info in told.items() if int(info.get("syncs", 0))}
 

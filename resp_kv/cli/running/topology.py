@@ -213,18 +213,18 @@ def _left(shown):
 
 
 def _say_copies(shown):
-    factor, copies = Copies().show(shown["replication"]), shown.get("copies")
+    factor, copies = Copies().show(shown["replication"]), shown["copies"]
     shortage = shown.get("shortage")
     adviser = Adviser(topology=shown)
     if adviser.is_one_server():
         say(f"copies of each key: {copies}, because these nodes are the processes of one server")
         shortage = ""
-    elif copies is None or copies == shown["copies-wanted"]:
+    elif copies == shown["copies-wanted"]:
         is_on_one = adviser.only_machine() and adviser.has_several_copies()
         say(f"copies of each key: {factor}{', all on one machine' if is_on_one else ''}")
     else:
         say(f"copies of each key: {copies} (the replication factor is {factor})")
-    if shown.get("copies-available", copies) != copies:
+    if shown["copies-available"] != copies:
         say(f"! some keys have only {shown['copies-available']} available: a node is down or behind")
     for sentence in filter(None, [shortage, *shown.get("misplaced", ())]):
         say(f"! {escape(sentence)}")

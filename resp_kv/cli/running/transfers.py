@@ -1,8 +1,4 @@
-"""The `transfer0:...` lines of INFO (cluster/repair/transfers.py), summed up over the nodes and put in words.
-
-A node of release 0.2.0 has no such lines. Its transfers are left out, and callers fall back on counts of
-partitions.
-"""
+"""The `transfer0:...` lines of INFO (cluster/repair/transfers.py), summed over the nodes and put in words."""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
@@ -66,8 +62,6 @@ def transfers_in(infos: Iterable[Mapping[str, str]]) -> list[Transfer]:
 def ask_for_transfers(topology: Mapping[str, Any], password: str) -> list[Transfer]:
     """Ask the members that may have some, going by a reply of KV.TOPOLOGY STATUS. Those that do not answer
     are left out."""
-    if "copies-available" not in topology:
-        return []
     receivers = {member for move in topology["moves"] for member in move["to"]}
     is_anybody_behind = topology["copies-available"] < topology["copies"]
     return transfers_in(ask_members([
@@ -78,14 +72,14 @@ def ask_for_transfers(topology: Mapping[str, Any], password: str) -> list[Transf
 
 def ask_for_obstacles(topology: Mapping[str, Any], password: str) -> list[str]:
     """Ask all members why their moves stand still."""
-    if "copies-available" not in topology or not topology["moving"] + topology["waiting"]:
+    if not topology["moving"] + topology["waiting"]:
         return []
     return [sentence for address, info in ask_members(topology["members"], password).items()
             for sentence in obstacles_in(address, info)]
 
 
 def obstacles_in(address: str, info: Mapping[str, str]) -> Iterator[str]:
-    """Yield what keeps a node from moving data. Releases before 0.5.0 do not say."""
+    """Yield what keeps a node from moving data."""
     if info.get("clock_agreed") == "0":
         yield (f"{address} takes no writes and moves no data until most nodes agree on the time: start or "
                "remove those that are down, and check the clocks. If its own is right, send it "

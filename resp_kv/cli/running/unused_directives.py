@@ -1,4 +1,4 @@
-"""What `status` and `doctor` say about directives without effect. Nodes before 0.6.0 report none."""
+"""What `status` and `doctor` say about directives without effect."""
 
 from collections.abc import Mapping
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from resp_kv.cli.asking import Connection, too_old
+from resp_kv.cli.asking import Connection
 from resp_kv.cli.output import tell
 from resp_kv.cli.running.advice import Adviser
 
@@ -12,9 +12,7 @@ Infos = Mapping[str, Mapping[str, str]]        # the INFO of each node that answ
 def upgrade(at: str, password: str, as_json: bool) -> None:
     """Raises Failure."""
     with Connection(at, password) as node:
-        before = node.ask("KV.TOPOLOGY", "STATUS").get("cluster-version")
-        if before is None:
-            raise too_old(at, "has no cluster version")
+        before = node.ask("KV.TOPOLOGY", "STATUS")["cluster-version"]
         version = node.ask("KV.TOPOLOGY", "UPGRADE")
     tell(as_json, {"cluster_version": version, "was": before},
          f"the cluster version is {version} already, the newest that the nodes know" if version == before else

@@ -15,7 +15,7 @@ def read_libraries(source: Server) -> list[bytes]:
     try:
         libraries = source.client.function_list(withcode=True)
     except ResponseError as error:
-        if is_unknown_command(error):      # Redis before 7, or the first resp-kv
+        if is_unknown_command(error):      # Redis before 7
             return []
         raise
     return [fields(library)[b"library_code"] for library in libraries]

@@ -22,6 +22,7 @@ from redis.exceptions import AskError, NoPermissionError
 
 from resp_kv.cli.connecting import environment
 from resp_kv.cli.connecting.by_url import TLS_OPTIONS, Members, cause_of, choose_login, options_in
+from resp_kv.cli.connecting.releases import check_release
 from resp_kv.cli.connecting.urls import PERCENT_ENCODING
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.transfer.urls import database_in, shown
@@ -54,6 +55,7 @@ class Server:
             self.client = self.client_of(self.database or 0)
             self.client.ping()
             if self.is_resp_kv:
+                check_release(self.name, str(self.description["resp_kv_version"]))
                 if is_tls(url):
                     self.members.learn_tls_ports()
                 self.members.options["redis_connect_func"] = log_in_as_tool

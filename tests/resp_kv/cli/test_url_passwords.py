@@ -131,12 +131,11 @@ def ftp(monkeypatch):
     return server
 
 
-@pytest.mark.parametrize("tried", [["a%2Fb@c"], ["a%2Fb@c", "a/b@c"]])
 @pytest.mark.parametrize("front", ["", "simplecache::"])
-def test_a_backup_server_gets_the_password_as_written_and_then_decoded(ftp, front, tried):
-    ftp.password = tried[-1]
+def test_a_backup_server_gets_the_password_decoded(ftp, front):
+    ftp.password = "a/b@c"
     target = Target(f"{front}ftp://user:a%2Fb@c@host:1/folder")
-    assert ftp.tried == tried and target.url == f"{front}ftp://***@host:1/folder"
+    assert ftp.tried == ["a/b@c"] and target.url == f"{front}ftp://***@host:1/folder"
 
 
 @pytest.mark.parametrize("folder", ["/me@home/shop", "/me%40home", "/a#b"])

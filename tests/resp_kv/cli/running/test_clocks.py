@@ -8,10 +8,8 @@ HOUR_MS = 3_600_000
 
 
 def info(lead_ms=0, steady_ms=20_000, **fields):
-    """Without `steady_ms`, that of a release before 0.6.0."""
     fields["clock_correction_ms"] = -lead_ms
-    if steady_ms is not None:
-        fields["clock_steady_ms"] = steady_ms
+    fields["clock_steady_ms"] = steady_ms
     return {name: str(value) for name, value in fields.items()}
 
 
@@ -27,7 +25,6 @@ def complaints(*infos):
     ([info(-2000), None, info()], ["-2000 ms off", "2000 ms behind"]),
     ([info(HOUR_MS), info(HOUR_MS + 90, 5000), None], ["a, b are 3600000 ms (1.0 h) ahead", "about 55 s"]),
     ([info(HOUR_MS)], ["clock of a is", "in about 40 s", "set the time back"]),
-    ([info(HOUR_MS), *[info(HOUR_MS, None)] * 2], ["a, b, c", "before 0.6.0", "stop all nodes"]),
     ([info(-HOUR_MS)] * 3, ["(1.0 h) behind", "cluster version 6", "cluster upgrade"]),
     ([info(clock_agreed=0, clock_apart_ms=-9000), None], ["no majority agrees", "9000 ms ahead of"]),
     ([info(clock_stamped_ahead_ms=HOUR_MS), info()], ["timestamps that are 3600000 ms", "restart it"])])

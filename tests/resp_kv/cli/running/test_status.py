@@ -63,9 +63,8 @@ def transfer(reason, done, total, rate, seconds):
     ([{}, transfer("move", 0, -1, 0, -1)], "is receiving partitions: no data yet"),
     ([transfer("catch-up", 100, 1000, 10, 90), transfer("catch-up", 200, 8000, 1, 7800)],
      "is catching up: 300 bytes of about 9 KB, 11 bytes/s, 2 h 10 min left"),
-    ([{}, REFILLING], "is copying its data from the others (partitions left: 1)"),
 ])
-def test_transfers_show_their_progress_if_the_node_reports_it(fields, said):
+def test_transfers_show_their_progress(fields, said):
     assert said_about(*fields) == [f"10.0.0.2:6379 {said}"]
 
 

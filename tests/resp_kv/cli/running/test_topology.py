@@ -53,7 +53,7 @@ class Client(socketserver.StreamRequestHandler):
 @pytest.fixture
 def node():
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Client) as server:
-        server.daemon_threads, server.asked, server.answers = True, [], {}
+        server.daemon_threads, server.asked, server.answers = True, [], {"HELLO": encoded({})}
         server.address = f"127.0.0.1:{server.server_address[1]}"
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         yield server
@@ -68,7 +68,8 @@ def run(node, *words):
 
 def shown(**fields):
     return encoded({"epoch": 7, "replication": 3, "moving": 2, "waiting": 3, "members": MEMBERS,
-                    "in-the-way": ["10.0.0.2 is down"], **fields})
+                    "in-the-way": ["10.0.0.2 is down"], "moves": [], "copies": 3, "copies-wanted": 3,
+                    "copies-available": 3, **fields})
 
 
 def test_status(node):
@@ -83,8 +84,7 @@ def test_status(node):
 
 def test_status_asks_the_receivers_how_far_they_are(node, monkeypatch):
     receiver = MEMBERS[0] | {"address": node.address, "partitions": 0, "target": 3}
-    node.answers["KV.TOPOLOGY"] = shown(members=[receiver], moves=[], copies=3,
-                                        **{"copies-wanted": 3, "copies-available": 2})
+    node.answers["KV.TOPOLOGY"] = shown(members=[receiver], **{"copies-available": 2})
     node.answers["INFO"] = encoded(
         "transfers:1\r\ntransfer0:ip=::1,port=7004,reason=move,partitions_left=2,done_bytes=120000000,"
         "total_bytes=300000000,bytes_per_second=8000000,seconds_left=23\r\n")

@@ -73,11 +73,11 @@ class Takeover:
             raise Failure(f"not switched: {escape(now.switch)}")
 
     def is_over(self, absent_s: float) -> bool:
-        """Judge the absence of the record. An import of release 0.3.0 deletes it right at the switch."""
+        """Judge the absence of the record."""
         state = self.record.state
-        if not self.record.has_verdicts or (state.phase == Phase.SWITCHED and not state.detached):
+        if state.phase == Phase.SWITCHED and not state.detached:
             self.announce()
-        if self.record.has_verdicts and absent_s > (VERDICT_S if self.has_switched else ABSENCE_S_MAX):
+        if absent_s > (VERDICT_S if self.has_switched else ABSENCE_S_MAX):
             raise Failure(f"the import into {self.name} has ended, and this command has missed how. Look at "
                           f"the output of {escape(self.record.owner)}")
         return self.has_switched

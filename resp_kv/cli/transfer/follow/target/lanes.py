@@ -157,9 +157,8 @@ class Lanes:
 
     def apply(self, database: int, lanes: Mapping[bytes, Sequence[Queued]]) -> dict[bytes, Outcome]:
         known = self.positions.setdefault(database, {})
-        repeats = 1 if self.nodes.logs_every_change else REPEATS
         replies = self.fenced(database, APPLY, {
-            marker: call_of(marker, commands, [known.get(marker, 0), repeats])
+            marker: call_of(marker, commands, [known.get(marker, 0), REPEATS])
             for marker, commands in lanes.items()})
         outcomes = {}
         for marker, reply in replies.items():

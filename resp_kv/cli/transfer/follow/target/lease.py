@@ -23,7 +23,6 @@ from resp_kv.cli.transfer.follow.target.scripts import LEASE, SET_FIELD
 LEASE_MS, LEASE_MS_MAX = 2500, 80_000
 RENEW_AFTER_S = 0.25
 DRIFT_MS = 500                   # between the clocks of two leaders: the default of max-clock-drift
-OPTIONAL = ("is_untouched", "kept_libraries", "detached", "journal")
 
 
 class Phase(StrEnum):
@@ -39,7 +38,6 @@ class State:
     each shard its replication id, an offset before which all is applied, and the database selected there.
     `reached` has for each an offset behind which nothing is applied.
 
-    The later fields are stored only while they are set, so release 0.3.0 can read the state otherwise.
     `is_untouched` says that the target has not been emptied yet. `kept_libraries` are the target's own.
     `detached` is the note of a --detach that has begun, and `journal` the header of an open one."""
 
@@ -59,14 +57,13 @@ class State:
 @dataclass
 class Record:
     """`switch` is "wanted", or why the owner has refused. `late` tells of a write to the source after the
-    switch, if the owner `has_verdicts`. `has_failed` says that it has stopped at a command or a key."""
+    switch. `has_failed` says that it has stopped at a command or a key."""
 
     owner: bytes
     until_ms: int
     state: State
     switch: bytes
     late: bytes
-    has_verdicts: bool
     has_failed: bool
 
 
@@ -84,11 +81,11 @@ class Lease:
         self.is_switch_wanted = self.is_held = False
 
     def read(self) -> Record | None:
-        owner, until, state, switch, late, verdicts, failed = self.nodes.call(
-            self.database, "HMGET", RECORD, "owner", "until", "state", "switch", "late", "verdicts", "failed")
+        owner, until, state, switch, late, failed = self.nodes.call(
+            self.database, "HMGET", RECORD, "owner", "until", "state", "switch", "late", "failed")
         try:
             return owner and Record(owner, int(until), State(**json.loads(state)), switch or b"", late or b"",
-                                    verdicts == owner, failed == owner)
+                                    failed == owner)
         except (TypeError, ValueError):
             raise Failure(f"the key {RECORD.decode()} of {self.nodes.server.name} is damaged, or was written "
                           "by another release") from None
@@ -149,4 +146,4 @@ class Lease:
 
 
 def encoded(state: State) -> str:
-    return json.dumps({name: value for name, value in asdict(state).items() if value or name not in OPTIONAL})
+    return json.dumps(asdict(state))

@@ -1,6 +1,5 @@
 """Requests to the target, which outlast a failover, a restart, and the loss of the node in its URL."""
 
-import re
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -39,9 +38,6 @@ class Nodes:
         # Asked now, since the node of the URL may be gone later.
         self.is_cluster, self.clock_offset_ms = server.is_cluster, server.clock_offset_ms
         self.may_publish = True
-        # Before 0.4.0, a single node holds and logs a value again each time that a script changes it.
-        release = tuple(map(int, re.findall(r"\d+", str(server.description["resp_kv_version"]))))
-        self.logs_every_change = release < (0, 4)
         self.trouble = ""
 
     def pipeline(self, database: int, *, is_patient: bool = False) -> Pipeline:

@@ -43,7 +43,7 @@ FENCE = CLOCK + "if now > tonumber(ARGV[1]) then return 'late' end\n"
 # KEYS: the record. ARGV: owner, milliseconds, number of this call, state or '', and who may have the lease
 # now: 'nobody' if there must be no record, 'anybody' whose time is over, or 'me'. Returns 0, the time and
 # the owner; or 1, the time, the state, the field `switch`, and the number of the owner's call before.
-# Release 0.3.0 does not write the field `verdicts`.
+# The tools of 0.6.0 wait for the verdict of a switch only if the field `verdicts` names the owner.
 LEASE = script(CLOCK, """
 local record = redis.call('HMGET', KEYS[1], 'owner', 'until', 'call')
 local owner, me = record[1], ARGV[1]
@@ -118,8 +118,8 @@ end
 # have, `repeats` for the costs, and then each command as its position, the number of its words, and those.
 # Position 0 is always run. A negative number of words continues a transaction.
 # Returns how many commands of whole transactions are done. If one has failed, also its index, 1 if a part of
-# its transaction stays applied, and its error. The marker is -1 meanwhile, so it is noticed if release 0.3.0
-# stores only a part of the script, for lack of disk space or memory.
+# its transaction stays applied, and its error. The marker is -1 meanwhile, so it is noticed if the script
+# itself fails halfway.
 APPLY = script(FENCE, COST, UNDO, """
 local function expire_field_if(key, field, stored, condition)
   local times = redis.pcall('HPEXPIRETIME', key, 'FIELDS', 1, field)

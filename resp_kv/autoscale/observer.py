@@ -4,6 +4,7 @@ Rates are made of two readings and the node's own clock, so a node is known from
 """
 
 from resp_kv.autoscale.sight import Load, Sight
+from resp_kv.resp.info import fields_of_info
 
 MICROSECONDS = 1e6
 GIGABYTE = 1e9
@@ -63,10 +64,9 @@ class Observer:
     def info(self, address):
         try:
             with self.connect(address) as node:
-                text = node.ask("INFO", *SECTIONS)
+                return fields_of_info(node.ask("INFO", *SECTIONS))
         except self.errors as error:
             raise Unseen(str(error)) from None
-        return dict([line.partition(":")[::2] for line in text.splitlines() if ":" in line])
 
     def load(self, dc, weight, info, before):
         """Of one that is down: nothing, and nothing is done meanwhile."""

@@ -1,6 +1,7 @@
 """Asking a running node, as a client does: replies as Python values.
 
-No client library: the command line comes without one. It speaks RESP3, in which a map is a map.
+It speaks RESP3, in which a map is a map. It does without redis-py, whose import alone would make a short
+command such as `resp-kv status` much slower, and add ten megabytes to each node that has a console.
 
 With RESP_KV_CACERT in the environment, a file of authorities, it speaks TLS; RESP_KV_CERT and RESP_KV_KEY are
 its own certificate, for nodes that want one. RESP_KV_USER is the user to log in as.
@@ -211,3 +212,16 @@ class Connection:
         if len(text) < count + 2:
             raise EOFError("the connection ended")
         return text[:-2]
+
+
+class SocketConnection(Connection):
+    """Over a socket that is connected already, and has its time-out. It takes nothing from the environment.
+    Raises Failure."""
+
+    def __init__(self, address: str, sock: socket.socket, user: str, password: str) -> None:
+        self.address = self.dialled = address
+        self.user = user
+        self.tls = None
+        self.sock = sock
+        self.stream = sock.makefile("rwb")
+        self.log_in(password or None)

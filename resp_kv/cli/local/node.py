@@ -18,12 +18,16 @@ import socket
 import subprocess
 import sys
 
+from resp_kv.cli.asking import Connection, LoginRefused, NoAnswer, SocketConnection
+from resp_kv.cli.connecting.causes import network_cause
+from resp_kv.cli.connecting.releases import TooOld
 from resp_kv.cli.departure import has_left
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.local.layout import secret
 from resp_kv.cli.pidfd import pidfd_open, send_signal
 from resp_kv.cli.signals import how_it_ended
 from resp_kv.config import addresses
+from resp_kv.resp.info import fields_of_info
 from resp_kv.shell import new_cluster
 from resp_kv.shell.host import written
 from resp_kv.shell.sizing.limits import NODE_COUNT_VARIABLE
@@ -191,49 +195,46 @@ class NodeProcess:
 
     def can_select(self, database: int) -> bool:
         """Return whether the node has this database, and lets the default user select it."""
-        password = self.layout.value_of("requirepass")
         try:
-            return ask(self.place.port, "SELECT", str(database), password=password) == "OK"
-        except OSError:
+            with connect(self.place.port, self.layout.value_of("requirepass")) as node:
+                return node.ask("SELECT", database) == "OK"
+        except Failure:
             return False
 
     def lacks(self) -> str | None:
-        """What keeps it from being ready, or None. Raises Failure if it is too old to tell."""
+        """What keeps it from being ready, or None. Raises Failure if its release is too old."""
         try:
-            password = self.layout.value_of("requirepass")
-            reply = ask(self.place.port, "PING", password=password)
-            if reply.startswith("-NOAUTH"):        # a client has changed the password, so it tells no more
-                return self._sentinel_lacks()
-            if reply != "PONG":
-                return f"answers PING with {reply!r}"
-            reply = ask(self.place.port, "CLUSTER", "INFO", password=password)
-            if reply.startswith("-ERR"):           # with cluster-standalone
-                reply = ask(self.place.port, "INFO", "cluster", password=password)
-            if "cluster_slots_assigned:0" in reply.splitlines():
-                why = ask(self.place.port, "DBSIZE", password=password)
-                if why.startswith("-CLUSTERDOWN"):
-                    return f"says '{why[1:]}'"
-        except OSError:
-            return "does not answer"
-        lines = dict(line.partition(":")[::2] for line in reply.splitlines())
-        if lines.get("cluster_state") == "ok":
-            if "cluster_members_connected" not in lines:
-                raise Failure(f"node {self.number} runs an older resp-kv: stop all nodes with `resp-kv local "
-                              f"--stop --dir {self.folder.parent}`, then start them again")
+            with connect(self.place.port, self.layout.value_of("requirepass")) as node:
+                node.ask("PING")
+                state = cluster_state(node)
+                if state.get("cluster_slots_assigned") == "0":
+                    node.ask("DBSIZE")             # its error says why
+        except LoginRefused:                       # a client has changed the password, so it tells no more
+            return self._sentinel_lacks()
+        except TooOld:
+            raise Failure(f"node {self.number} runs an older resp-kv: stop all nodes with `resp-kv local "
+                          f"--stop --dir {self.folder.parent}`, then start them again") from None
+        except NoAnswer as failure:
+            return f"is not ready ({failure})"
+        except Failure as failure:
+            return f"says '{failure}'"
+        if state.get("cluster_state") == "ok":
             # That takes a majority; level ALL and FLUSHALL take everybody.
-            is_alone = lines["cluster_members_connected"] != lines["cluster_known_nodes"]
+            is_alone = state["cluster_members_connected"] != state["cluster_known_nodes"]
             return "has no connection to another node yet" if is_alone else self._sentinel_lacks()
-        return f"says cluster_state:{lines.get('cluster_state', 'unknown')}"
+        return f"says cluster_state:{state.get('cluster_state', 'unknown')}"
 
     def _sentinel_lacks(self):
-        """A node that ran already may have been started without a Sentinel, and `ask` speaks no TLS."""
+        """A node that ran already may have been started without a Sentinel, and `connect` speaks no TLS."""
         if not self.sentinel_port or not self.started_here or self.layout.value_of("sentinel-tls"):
             return None
         try:
-            reply = ask(self.sentinel_port, "INFO", "sentinel",
-                        password=self.layout.value_of("sentinel-requirepass"))
-        except OSError:
-            return "does not answer on its Sentinel port"
+            with connect(self.sentinel_port, self.layout.value_of("sentinel-requirepass")) as sentinel:
+                reply = sentinel.ask("INFO", "sentinel")
+        except LoginRefused:
+            return None
+        except Failure:                            # it takes no login before it has a master
+            return "does not answer on its Sentinel port, or names no master there"
         return "names no master on its Sentinel port" if "status=sdown" in reply else None
 
     # -- who is the process of this node ------------------------------------------------------
@@ -269,11 +270,10 @@ class NodeProcess:
 
     def _answering_pid(self):
         try:
-            reply = ask(self.place.port, "INFO", "server", password=self.layout.value_of("requirepass"))
-        except OSError:
+            with connect(self.place.port, self.layout.value_of("requirepass")) as node:
+                number = fields_of_info(node.ask("INFO", "server")).get("process_id", "")
+        except Failure:
             return None
-        lines = dict(line.partition(":")[::2] for line in reply.splitlines())
-        number = lines.get("process_id", "")
         return int(number) if number.isdecimal() and int(number) > 0 else None
 
 
@@ -286,30 +286,20 @@ def command_line(pid: int) -> list[bytes]:
         return []
 
 
-def ask(port, *words, password="", timeout_s=ASK_S):
-    """The text of a simple, integer or bulk reply; an error reply begins with `-`. OSError when
-    nothing sensible came."""
-    with socket.create_connection((ADDRESS, port), timeout_s) as sock:
-        sock.settimeout(timeout_s)
-        with sock.makefile("rwb") as stream:
-            if password:
-                _exchange(stream, "AUTH", password)
-            return _exchange(stream, *words)
+def connect(port: int, password: str) -> Connection:
+    """Log in as the user default, without TLS, whatever the environment says. Raises Failure."""
+    try:
+        sock = socket.create_connection((ADDRESS, port), ASK_S)
+    except OSError as error:
+        raise NoAnswer(f"port {port} does not answer: {network_cause(error)}") from None
+    return SocketConnection(f"{ADDRESS}:{port}", sock, "default", password)
 
 
-def _exchange(stream, *words):
-    stream.write(b"*%d\r\n" % len(words))
-    for word in map(os.fsencode, words):
-        stream.write(b"$%d\r\n%s\r\n" % (len(word), word))
-    stream.flush()
-    line = stream.readline(65_536).decode("utf-8", "replace").rstrip("\r\n")
-    if line.startswith("$") and line[1:].isdecimal():
-        return stream.read(int(line[1:]) + 2)[:-2].decode("utf-8", "replace")
-    if line.startswith(("+", ":")):
-        return line[1:]
-    if line.startswith("-"):
-        return line
-    raise ConnectionError("no reply of a server like ours")
+def cluster_state(node: Connection) -> dict[str, str]:
+    try:
+        return fields_of_info(node.ask("CLUSTER", "INFO"))
+    except Failure:                        # with cluster-standalone
+        return fields_of_info(node.ask("INFO", "cluster"))
 
 
 def why_unavailable(port):

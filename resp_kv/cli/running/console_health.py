@@ -4,11 +4,10 @@ A node runs this on a thread for each question of the page (shell/console/health
 only in its connections: the console makes them, and the login is the browser's, never the environment's.
 """
 
-import socket
 from dataclasses import dataclass, field
 from typing import Any
 
-from resp_kv.cli.asking import Connection, NoAnswer
+from resp_kv.cli.asking import Connection, NoAnswer, SocketConnection
 from resp_kv.cli.connecting.causes import network_cause
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.running.status import look, verdict
@@ -39,18 +38,6 @@ class Connector:
 
     def __call__(self, address: str, password: str, timeout_s: float) -> Connection:
         try:
-            return ConsoleConnection(address, self.dial(address), (self.user, password))
+            return SocketConnection(address, self.dial(address), self.user, password)
         except OSError as error:
             raise NoAnswer(f"cannot connect to {address}: {network_cause(error)}") from None
-
-
-class ConsoleConnection(Connection):
-    """Over a socket that is connected already, and has its time-out. Raises Failure."""
-
-    def __init__(self, address: str, sock: socket.socket, login: Login) -> None:
-        self.address = self.dialled = address
-        self.user, password = login
-        self.tls = None
-        self.sock = sock
-        self.stream = sock.makefile("rwb")
-        self.log_in(password or None)

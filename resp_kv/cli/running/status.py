@@ -27,6 +27,7 @@ from resp_kv.cli.running.unused_directives import advice_about_directives
 from resp_kv.cli.running.upgrade import next_step, version_of
 from resp_kv.dead_data import DeadData
 from resp_kv.printable import size
+from resp_kv.resp.info import fields_of_info
 
 ASK_S = 5.0
 WATCH_S = 1.0
@@ -174,8 +175,7 @@ def by_address(member):
 
 
 def info_of(node, *sections):
-    lines = node.ask("INFO", *(sections or SECTIONS)).splitlines()
-    return dict(line.partition(":")[::2] for line in lines if ":" in line)
+    return fields_of_info(node.ask("INFO", *(sections or SECTIONS)))
 
 
 # -- the verdict ----------------------------------------------------------------------------------

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
+from resp_kv.resp.info import fields_of_info
 
 ASK_S = 2.0
 UNKNOWN = -1
@@ -93,8 +94,7 @@ def ask_members(members: Iterable[Mapping[str, Any]], password: str) -> dict[str
     infos = {}
     for address in [member["address"] for member in members if member["state"] == "up"]:
         with suppress(Failure), Connection(address, password, ASK_S) as node:
-            infos[address] = dict(
-                line.partition(":")[::2] for line in node.ask("INFO", "cluster").splitlines())
+            infos[address] = fields_of_info(node.ask("INFO", "cluster"))
     return infos
 
 

@@ -2,7 +2,7 @@
 
 The environment makes it misbehave, by the name of its folder: STAND_IN_EXITS=node-2 ends at once,
 STAND_IN_NOT_OK=node-2 never says that the cluster is fine, STAND_IN_STUBBORN=node-2 ignores SIGTERM,
-STAND_IN_OLD=node-2 answers as the first release does.
+STAND_IN_OLD=node-2 reports a release that is too old.
 """
 
 import json
@@ -29,12 +29,14 @@ class Client(socketserver.StreamRequestHandler):
 
 
 def answer(words):
+    if words[0] == "HELLO":
+        return b"%%1\r\n+resp_kv_version\r\n+%b\r\n" % (b"0.5.0" if misbehaves("OLD") else b"0.7.0")
     if words[0] == "PING":
         return b"+PONG\r\n"
     text = f"process_id:{os.getpid()}\r\n"
     if words[0] == "CLUSTER":
         text = (f"cluster_state:{'fail' if misbehaves('NOT_OK') else 'ok'}\r\n"
-                "cluster_known_nodes:3\r\n" + "cluster_members_connected:3\r\n" * (not misbehaves("OLD")))
+                "cluster_known_nodes:3\r\ncluster_members_connected:3\r\n")
     return f"${len(text)}\r\n{text}\r\n".encode()
 
 

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from resp_kv.cli.asking import LoginRefused, NoAnswer
 from resp_kv.cli.local import layout as local_layout
 from resp_kv.cli.local import node as local_node
 from tests.e2e.two_servers import free_port
@@ -58,8 +59,9 @@ class Cluster:
 
     def answers(self, number):
         try:
-            return local_node.ask(self.port + number - 1, "PING") == "PONG"
-        except OSError:
+            with local_node.connect(self.port + number - 1, "") as node:
+                return node.ask("PING") == "PONG"
+        except NoAnswer:
             return False
 
     def clean_up(self):
@@ -328,11 +330,13 @@ class TestReplies:
         with socket.create_server(("127.0.0.1", 0)) as listening:
             yield listening
 
-    def reply(self, server, reply):
+    def reply(self, server, reply, hello=b"%0\r\n"):
         import threading
 
         def serve():
             client, _ = server.accept()
+            client.recv(1000)
+            client.sendall(hello)
             client.recv(1000)
             client.sendall(reply)
             client.close()
@@ -340,20 +344,25 @@ class TestReplies:
         thread = threading.Thread(target=serve)
         thread.start()
         try:
-            return local_node.ask(server.getsockname()[1], "PING")
+            with local_node.connect(server.getsockname()[1], "") as node:
+                return node.ask("PING")
         finally:
             thread.join()
 
     def test_kinds(self, server):
         assert self.reply(server, b"+PONG\r\n") == "PONG"
-        assert self.reply(server, b":5\r\n") == "5"
+        assert self.reply(server, b":5\r\n") == 5
         assert self.reply(server, b"$4\r\na\r\nb\r\n") == "a\r\nb"
-        assert self.reply(server, b"-NOAUTH no\r\n") == "-NOAUTH no"
+        with pytest.raises(LoginRefused):
+            self.reply(server, b"-NOAUTH no\r\n")
 
     def test_others_are_no_servers_of_ours(self, server):
-        for line in (b"", b"SSH-2.0-x\r\n", b"$-1\r\n", b"*1\r\n"):
-            with pytest.raises(OSError):
+        for line in (b"", b"SSH-2.0-x\r\n", b"*1\r\n"):
+            with pytest.raises(NoAnswer):
                 self.reply(server, line)
+        for hello in (b"SSH-2.0-x\r\n", b"$-1\r\n", b":5\r\n", b"+OK\r\n"):
+            with pytest.raises(NoAnswer):
+                self.reply(server, b"", hello)
 
 
 def test_a_node_is_what_is_installed_and_not_what_lies_around(tmp_path):

@@ -11,6 +11,7 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape
 from resp_kv.cli.transfer.follow.errors import WITHOUT_FOLLOWING
 from resp_kv.cli.transfer.servers import Address, Server
+from resp_kv.resp.info import fields_of_info
 
 RIGHTS = "+psync +replconf +info +ping"
 ASK_TIMEOUT_S = 5
@@ -116,4 +117,4 @@ class Source:
 
 
 def facts_in(text: bytes) -> Facts:
-    return dict(line.split(":", 1) for line in text.decode(errors="replace").splitlines() if ":" in line)
+    return fields_of_info(text.decode(errors="replace"))

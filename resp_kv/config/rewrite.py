@@ -9,6 +9,7 @@ old one's place in one step, so that a crash leaves either.
 import os
 from collections.abc import Mapping, Sequence
 
+from resp_kv.atomic_file import write_and_rename
 from resp_kv.config.foreign import RENAMED
 from resp_kv.config.words import UnbalancedQuotes, split_words
 
@@ -38,24 +39,9 @@ def rewritten(text: str, directives: Mapping[str, tuple[Sequence[str], bool]]) -
 
 
 def replace_file(path: str, text: str) -> None:
-    """Write beside, fsync, rename over, fsync the folder; keeps the file's permission bits."""
-    beside = f"{path}.{os.getpid()}.new"
-    mode = os.stat(path).st_mode & 0o777
-    descriptor = os.open(beside, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
-    try:
-        with open(descriptor, "w", encoding="utf-8", errors="surrogateescape") as file:
-            file.write(text)
-            file.flush()
-            os.fsync(file.fileno())
-        os.replace(beside, path)
-    except OSError:
-        os.unlink(beside)
-        raise
-    folder = os.open(os.path.dirname(os.path.abspath(path)), os.O_RDONLY)
-    try:
-        os.fsync(folder)
-    finally:
-        os.close(folder)
+    """Keep the file's permission bits. The processes of one server may do this at once."""
+    content = text.encode("utf-8", "surrogateescape")
+    write_and_rename(path, content, os.stat(path).st_mode & 0o777, f".{os.getpid()}.new")
 
 
 def _read(text, directives):

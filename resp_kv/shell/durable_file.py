@@ -5,6 +5,7 @@ import os
 from contextlib import suppress
 
 from engine.files.disk_reserve import Reserve
+from resp_kv.atomic_file import sync_folder_of, write_and_rename
 
 NO_SPACE = (errno.ENOSPC, errno.EDQUOT)
 
@@ -16,29 +17,11 @@ def replace_file(path, content):
         Reserve(os.path.dirname(path)).spend_on(write_and_rename, path, content)
 
 
-def write_and_rename(path, content):
-    temporary = path + ".new"
-    with open(temporary, "wb") as file:
-        file.write(content)
-        file.flush()
-        os.fsync(file.fileno())
-    os.replace(temporary, path)
-    sync_folder_of(path)
-
-
 def remove_file(path):
     """There is no such file when this returns, also after a power failure."""
     with suppress(FileNotFoundError):
         os.remove(path)
     sync_folder_of(path)
-
-
-def sync_folder_of(path):
-    folder = os.open(os.path.dirname(path) or ".", os.O_RDONLY)
-    try:
-        os.fsync(folder)
-    finally:
-        os.close(folder)
 
 
 def read_file(path):

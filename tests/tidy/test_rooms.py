@@ -19,8 +19,8 @@ FLOORS = {
         "rescue short_ranges staging batch disk record snapshot",
     ),
     "resp_kv": (
-        "advice errors import_record pattern printable shadowing shrinking", "config dead_data", "resp",
-        "documents messages scripting", "users", "node rdb",
+        "advice atomic_file errors import_record pattern printable shadowing shrinking", "config dead_data",
+        "resp", "documents messages scripting", "users", "node rdb",
         "commands", "routing metrics sentinel eviction", "dispatch", "member",
         "shell autoscale", "cli",
     ),

@@ -13,7 +13,6 @@ defaults of `--dev` lie beneath those settings, and are not stored among them.
 
 import itertools
 import json
-import os
 import re
 import secrets
 from dataclasses import asdict, dataclass
@@ -22,6 +21,7 @@ from pathlib import Path
 from cluster.placement.copies import shortage
 from cluster.placement.databases import is_whole
 from cluster.placement.document import DOCUMENT_FILE, DocumentError, from_json
+from resp_kv.atomic_file import write_and_rename
 from resp_kv.cli.failure import Failure, UsageFailure
 from resp_kv.cli.output import shell_word
 from resp_kv.config.config import Config
@@ -207,12 +207,8 @@ def write(folder: Path, layout: Layout) -> None:
     text = json.dumps({"format": FORMAT, "nodes": nodes, "set": layout.settings,
                        "standalone": layout.standalone, "sentinel": layout.sentinel, "dev": layout.dev},
                       indent=2)
-    beside = folder / "cluster.json.new"
-    beside.unlink(missing_ok=True)
     # For its owner alone: --set may have given a password.
-    with open(os.open(beside, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600), "w", encoding="utf-8") as file:
-        file.write(text + "\n")
-    os.replace(beside, folder / "cluster.json")
+    write_and_rename(folder / "cluster.json", f"{text}\n".encode(), 0o600)
 
 
 def secret(folder: Path) -> str:
@@ -222,11 +218,7 @@ def secret(folder: Path) -> str:
         return path.read_text(encoding="utf-8-sig").strip()
     except FileNotFoundError:
         made = secrets.token_hex(32)
-    beside = folder / "secret.new"
-    beside.unlink(missing_ok=True)
-    with open(os.open(beside, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600), "w", encoding="ascii") as file:
-        file.write(made + "\n")
-    os.replace(beside, path)
+    write_and_rename(path, f"{made}\n".encode(), 0o600)
     return made
 
 

@@ -18,6 +18,7 @@ import socket
 import subprocess
 import sys
 
+from resp_kv.atomic_file import write_and_rename
 from resp_kv.cli.asking import Connection, LoginRefused, NoAnswer, SocketConnection
 from resp_kv.cli.connecting.causes import network_cause
 from resp_kv.cli.connecting.releases import TooOld
@@ -120,8 +121,7 @@ class NodeProcess:
         """Return the file that tells all nodes, also those that run already, how many divide the memory."""
         home = self.folder.parent
         count = sum(not has_left(home / f"node-{number}") for number in range(1, len(self.layout.places) + 1))
-        (home / "node-count.new").write_text(f"{count}\n")
-        os.replace(home / "node-count.new", home / "node-count")
+        write_and_rename(home / "node-count", b"%d\n" % count)
         return os.path.realpath(home / "node-count")
 
     def command(self):
@@ -257,9 +257,7 @@ class NodeProcess:
         return (b"--dir", os.fsencode(self.data)) in itertools.pairwise(command_line(pid))
 
     def _remember(self):
-        beside = self.folder / "pid.new"
-        beside.write_text(f"{self.pid}\n")
-        os.replace(beside, self.pid_file)
+        write_and_rename(self.pid_file, b"%d\n" % self.pid)
 
     def _remembered_pid(self):
         try:

@@ -13,11 +13,10 @@ PIECE_BYTES = 1 << 20
 def evict(file: Any, offset: int, length: int) -> None:
     """Drop a part of a file from the page cache; with a length of 0, all from the offset on. The kernel keeps
     pages that are named only in part."""
-    if hasattr(os, "posix_fadvise"):
-        with suppress(OSError):
-            before = offset % PAGE_BYTES
-            os.posix_fadvise(file.fileno(), offset - before, length and before + length + PAGE_BYTES,
-                             os.POSIX_FADV_DONTNEED)
+    with suppress(OSError):
+        before = offset % PAGE_BYTES
+        os.posix_fadvise(file.fileno(), offset - before, length and before + length + PAGE_BYTES,
+                         os.POSIX_FADV_DONTNEED)
 
 
 def matches_disk(path: str, offset: int) -> bool:

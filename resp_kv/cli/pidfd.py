@@ -1,31 +1,23 @@
 """Processes held by a file descriptor (pidfd_open(2)): their number may pass to another one, it may not.
 
-Python has these calls where it was built on a system that has them. Some builds for many systems, those of
-conda-forge among them, were not. The kernel has them all the same, with one number on all processors.
+The kernel is called directly, since portable builds of Python, such as conda-forge's, lack `os.pidfd_open`.
+The calls have one number on all processors.
 """
 
 import ctypes
 import os
-import signal
 
 PIDFD_SEND_SIGNAL, PIDFD_OPEN = 424, 434
 
 
 def pidfd_open(pid: int) -> int:
-    """Readable when the process ends. Raises OSError."""
-    if hasattr(os, "pidfd_open"):
-        return os.pidfd_open(pid)
-    descriptor = system_call(PIDFD_OPEN, pid, 0)
-    os.set_inheritable(descriptor, False)
-    return descriptor
+    """Readable when the process ends, and closed on exec. Raises OSError."""
+    return system_call(PIDFD_OPEN, pid, 0)
 
 
 def send_signal(pidfd: int, number: int) -> None:
     """Raises ProcessLookupError when it has ended."""
-    if hasattr(signal, "pidfd_send_signal"):
-        signal.pidfd_send_signal(pidfd, number)
-    else:
-        system_call(PIDFD_SEND_SIGNAL, pidfd, number, None, 0)
+    system_call(PIDFD_SEND_SIGNAL, pidfd, number, None, 0)
 
 
 def system_call(*words) -> int:

@@ -1,7 +1,5 @@
 """Finding the C libraries, with what can be missing on somebody else's machine."""
 
-import ctypes
-import ctypes.util
 import random
 
 import google_crc32c
@@ -14,24 +12,15 @@ from engine.coding.zstd import Compressor, Dictionary
 from engine.tables.block import read_stored
 
 
-def test_the_library_is_the_first_one_with_the_function():
-    found = libraries.first_with("strlen", [None, "/no/such/library.so", ctypes.util.find_library("c")], "")
-    assert found.strlen(b"four") == 4
+@pytest.mark.parametrize("module", ["zstandard.no_such_module", "no_such_package._cffi"])
+def test_a_missing_module_is_named(module):
+    with pytest.raises(ModuleNotFoundError, match=f"{module} is not installed"):
+        libraries.library_of(module)
 
 
-def test_none_with_the_function_is_said_with_the_remedy():
-    with pytest.raises(ImportError, match="install it"):
-        libraries.first_with("no_such_function", [ctypes.util.find_library("c")], "install it")
-
-
-def test_an_old_library_is_refused(monkeypatch):
-    class Old:
-        def ZSTD_versionNumber(self):
-            return 10300
-
-    monkeypatch.setattr(libraries, "first_with", lambda *_: Old())
-    with pytest.raises(ImportError, match="10300 is too old"):
-        libraries.zstd_library()
+def test_a_module_that_cannot_be_loaded_is_named():
+    with pytest.raises(ImportError, match="cannot load json.decoder"):
+        libraries.library_of("json.decoder")
 
 
 def test_the_checksum_is_the_same_with_and_without_the_library():
@@ -42,21 +31,8 @@ def test_the_checksum_is_the_same_with_and_without_the_library():
 
 
 def test_a_checksum_package_without_a_library_is_no_error(monkeypatch):
-    monkeypatch.setattr(libraries, "file_of", lambda module: None)
+    monkeypatch.setattr(libraries.PathFinder, "find_spec", lambda *_: None)
     assert libraries.crc32c_library() is None
-
-
-def test_a_module_that_is_not_there_has_no_file():
-    assert libraries.file_of("zstandard.no_such_module") is None
-    assert libraries.file_of("zstandard.backend_c").endswith(".so")
-
-
-@pytest.mark.skipif(ctypes.util.find_library("zstd") is None, reason="the system has no libzstd")
-def test_the_system_s_library_does_as_well(monkeypatch):
-    monkeypatch.setattr(libraries, "file_of", lambda module: None)
-    library = libraries.zstd_library()
-    assert set(libraries.addresses(library, ["ZSTD_compress2", "ZSTD_createDDict"])) == {
-        "ZSTD_compress2", "ZSTD_createDDict"}
 
 
 def test_what_the_library_writes_is_what_the_packages_read():

@@ -1,4 +1,4 @@
-"""With Python's calls and without: some builds do not have them."""
+"""It works without Python's calls, since some builds do not have them."""
 
 import os
 import select
@@ -11,11 +11,9 @@ import pytest
 from resp_kv.cli.pidfd import pidfd_open, send_signal
 
 
-@pytest.mark.parametrize("has_calls", [True, False])
-def test_a_process_is_held_and_ended(has_calls, monkeypatch):
-    if not has_calls:
-        monkeypatch.delattr(os, "pidfd_open", raising=False)
-        monkeypatch.delattr(signal, "pidfd_send_signal", raising=False)
+def test_a_process_is_held_and_ended(monkeypatch):
+    monkeypatch.delattr(os, "pidfd_open", raising=False)
+    monkeypatch.delattr(signal, "pidfd_send_signal", raising=False)
     child = subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE)
     descriptor = pidfd_open(child.pid)
     assert not os.get_inheritable(descriptor)

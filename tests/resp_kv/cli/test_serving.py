@@ -33,7 +33,7 @@ def _log_as_before():
 def started(monkeypatch):
     """Configurations that would have been run."""
     configs = []
-    monkeypatch.setattr(serving, "_server", lambda: lambda config, piped, place: configs.append(config))
+    monkeypatch.setattr(serving, "_server", lambda: lambda config, **_: configs.append(config))
     return configs
 
 
@@ -143,7 +143,7 @@ def test_unknown_directive(started):
 
 
 def test_a_refusal_of_the_server_is_one_line(monkeypatch, tmp_path):
-    def run(config, piped, place):
+    def run(config, **_):
         raise CannotStart("another process uses it")
 
     monkeypatch.setattr(serving, "_server", lambda: run)

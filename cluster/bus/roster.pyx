@@ -26,6 +26,7 @@ cdef enum:
     BUSY_MS = 400              # for which one busy signal holds
     EXCUSE_STEP_MS = 200       # two periods of the signals, so an excuse grows as fast as time passes
     EXCUSE_MS_MAX = 2000
+    EXCUSE_SHIFT = 19          # `Silence.work` keeps the excuse of a signal above its flags
 
 
 cdef class Roster:
@@ -153,6 +154,8 @@ cdef class Roster:
         cdef uint64_t now_ms = self.env.monotonic_ms, busy_ms = max(now_ms, self.silence.busy_ms[member])
         if work != NO_WORK and work & LOGGED_COMMAND:
             busy_ms = min(busy_ms + EXCUSE_STEP_MS, now_ms + EXCUSE_MS_MAX)
+        if work != NO_WORK:
+            work = work & (1 << EXCUSE_SHIFT) - 1 | <int32_t>(busy_ms - now_ms) << EXCUSE_SHIFT
         self.silence.busy_ms[member], self.silence.work[member] = busy_ms, work
         self.silence.work_keys[member] = keys
         return busy_ms - now_ms
@@ -180,9 +183,12 @@ cdef class Roster:
 
     def is_busy_elsewhere(self, int member, bytes key):
         """Return whether a member runs a long command of a stored key's partition, and promises that it does
-        not use that key (work.pyx)."""
+        not use that key (work.pyx). No excuse prolongs a promise: it has to end before any lease does under
+        which a later command may use the key."""
         cdef int32_t work = self.silence.work[member]
         if not self.is_busy_with(member, self.plan_of(key).partition):
+            return False
+        if not self.silence.was_busy_within(member, BUSY_MS, self.env.monotonic_ms + (work >> EXCUSE_SHIFT)):
             return False
         return bool((work & CONFINED and work & SLOTS - 1 != int.from_bytes(key[:2], "big"))
                     or (work & FILTERED and filter_of(key, len(key)) & ~self.silence.work_keys[member]))

@@ -157,6 +157,30 @@ def test_a_gap_in_the_signals_is_excused_for_a_while(runs, gap_ms, is_replaced):
         assert replies == [JOBS] and (runs != [leader.number]) == is_replaced
 
 
+def test_an_excused_gap_prolongs_no_promise(runs, monkeypatch):
+    """The last signal of one script says that a key is not in use. The next script uses it, and no further
+    signal arrives. A SET must not go around that script."""
+    monkeypatch.setattr(SlowNode, "signal_busy", lambda *_: None)
+    script = "local n = redis.call('GET', KEYS[1]) " + SLOWLY + "return redis.call('SET', KEYS[1], n + 1)"
+    with slow_queue(runs, SPREAD, rank=0, jobs=1, run_ms=1900) as (cluster, client):
+        follower, replies = machines_of(cluster, SPREAD)[1].number, []
+        waiter, writer = cluster.connect(follower, SPREAD), cluster.connect(follower, SPREAD)
+        client.call("MSET", "{q}first", 0, "{q}second", 0)
+        client.call("INCR", "{q}first")
+        client.call("EVAL", script, 1, "{q}first")
+        cluster.wait_ms(20)
+        client.machine.node.is_starved = True
+        client.ask([("EVAL", script, 1, "{q}second")], replies.append)
+        cluster.wait_ms(50)
+        waiter.ask([("INCR", "{q}visits")], lambda _: None)        # so that the leader counts as silent
+        cluster.wait_ms(800)
+        run_ends_ms = client.machine.node.busy_until_ms
+        writer.call("SET", "{q}second", 100)
+        assert cluster.loop.now_ms >= run_ends_ms
+        cluster.wait_until(lambda: replies)
+        assert writer.call("GET", "{q}second") in (b"100", b"101")
+
+
 @pytest.mark.parametrize("form", ["script", "function", "transaction"])
 def test_slow_work_may_come_before_a_key_that_was_not_named(runs, form):
     """The busy signal must not have let plain writes of that key pass."""

@@ -400,4 +400,4 @@ cdef bint put_key(lua_State* lua, int at) noexcept:
         return put_quoted(lua, at)
     if kind != NUMBER:
         return refuse(lua, kind, b"table key must be a number or string")
-    return put(&encoded, b'"', 1) and put_digits(lua_tonumber(lua, at)) and put(&encoded, b'"', 1)
+    return put(&encoded, b'"', 1) and put_number(lua, lua_tonumber(lua, at)) and put(&encoded, b'"', 1)

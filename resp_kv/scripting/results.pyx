@@ -11,7 +11,7 @@ from libc.stdint cimport INT64_MIN, int64_t
 from libc.stdio cimport snprintf
 from resp_kv.scripting.lua51 cimport (
     BOOLEAN, NIL, NUMBER, REGISTRY, STRING, TABLE, lua_checkstack, lua_getmetatable, lua_next,
-    lua_pushlstring, lua_pushnil, lua_pushvalue, lua_rawequal, lua_rawget, lua_rawgeti, lua_remove,
+    lua_pushlstring, lua_pushnil, lua_pushvalue, lua_rawget, lua_rawgeti, lua_remove,
     lua_settop, lua_toboolean, lua_tolstring, lua_tonumber, lua_type, luaL_ref)
 from resp_kv.scripting.watch cimport is_interrupted
 
@@ -81,13 +81,8 @@ cdef class ReplyEncoder:
             raise ReplyRefused(TOO_DEEP)
         if is_interrupted(lua):
             raise ReplyRefused(None)
-        cdef int length = plain_length(lua)
-        if length > 0:
-            return self.write_array(length, depth)
         push_shown(lua, self.behind_place)
-        if length == 0 and lua_rawequal(lua, -1, -2):
-            self.write_array(0, depth)
-        elif not self.write_named(depth):
+        if not self.write_named(depth):
             self.write_array(items_before_nil(lua), depth)
         lua_settop(lua, -2)
         return 0
@@ -217,19 +212,6 @@ cdef void push_shown(lua_State* lua, int behind_place) noexcept:
             return
         lua_settop(lua, -2)
     lua_pushvalue(lua, -1)
-
-
-cdef int plain_length(lua_State* lua) noexcept:
-    """Return n if the table on top has the keys 1 to n, in this order, and no others; otherwise -1."""
-    cdef int count = 0
-    lua_pushnil(lua)
-    while lua_next(lua, -2):
-        count += 1
-        if lua_type(lua, -2) != NUMBER or lua_tonumber(lua, -2) != count:
-            lua_settop(lua, -3)
-            return -1
-        lua_settop(lua, -2)
-    return count
 
 
 cdef int items_before_nil(lua_State* lua) noexcept:

@@ -14,14 +14,17 @@ Source: Lua 5.1 reference manual, section 3.8.
 from libc.stdint cimport uint64_t
 from posix.time cimport CLOCK_MONOTONIC_COARSE, clock_gettime, timespec
 from resp_kv.scripting.lua51 cimport (
-    COUNT_MASK, GLOBALS, REGISTRY, STRING, lua_call, lua_getfield, lua_gethookcount, lua_objlen,
-    lua_pushcclosure, lua_rawgeti, lua_setfield, lua_sethook, lua_settop, lua_tocfunction, lua_type)
+    COUNT_MASK, GLOBALS, REGISTRY, STRING, lua_call, lua_getfield, lua_gethookcount, lua_gettop, lua_objlen,
+    lua_pushcclosure, lua_rawgeti, lua_setfield, lua_sethook, lua_settop, lua_tocfunction, lua_type,
+    luaL_error)
 from resp_kv.scripting.memory cimport Memory, memory_of
+from resp_kv.scripting.words cimport bytes_on
 
 cdef enum:
     LOOK_NS = 1_000_000            # between two looks, or one tick of the kernel if that is longer
     INSTRUCTIONS_MAX = 256         # between two calls of the hook
     LONG_TEXT_BYTES = 1 << 16
+    FEW_ARGUMENTS = 4
     CALLS_PER_CLOCK = 64           # of `is_interrupted`
 
 cdef unsigned int calls = 0
@@ -34,7 +37,10 @@ cdef void start_watching(lua_State* lua) noexcept:
 
 
 cdef void watch_libraries(lua_State* lua) noexcept:
-    """Have the hook come at once after the functions that take longest for each byte of their result."""
+    """Watch the functions that take longest for each byte of their result, or read any number of texts."""
+    watch(lua, b"math", b"max")
+    watch(lua, b"math", b"min")
+    watch(lua, b"string", b"char")
     watch(lua, b"string", b"format")
     watch(lua, b"string", b"lower")
     watch(lua, b"string", b"reverse")
@@ -68,6 +74,10 @@ cdef void watch(lua_State* lua, const char* library, const char* name) noexcept:
 
 
 cdef int call_watched(lua_State* lua) noexcept:
+    """Have the hook come at once after a long result. Thousands of arguments may all be one long text, which
+    would be read as a number again and again."""
+    if lua_gettop(lua) > FEW_ARGUMENTS and bytes_on(lua) > memory_of(lua).script_bytes_max:
+        return luaL_error(lua, b"the arguments together are larger than the memory of scripts")
     cdef int results = lua_tocfunction(lua, GLOBALS - 1)(lua)
     if lua_type(lua, -1) == STRING and lua_objlen(lua, -1) > LONG_TEXT_BYTES:
         lua_sethook(lua, hook, COUNT_MASK, 1)

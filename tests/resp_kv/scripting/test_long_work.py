@@ -113,6 +113,25 @@ def test_shared_tables_beyond_a_reply_are_refused(rig, shape):
     assert "at most 64 MB" in str(rig.run("EVAL", script, 0))
 
 
+@pytest.mark.parametrize("leaf", ["t.ok = 'x'", "for i = 2, #t do t[i] = nil end"])
+def test_a_reply_does_not_walk_over_what_it_leaves_out(rig, leaf):
+    """That would take 10^11 steps, which no limit counts."""
+    script = f"""local t, list = {{}}, {{}} for i = 1, 1e6 do t[i] = 1 end {leaf}
+        for i = 1, 1e5 do list[i] = t end return list"""
+    assert rig.run("EVAL", script, 0) in ([b"x"] * 100_000, [[1]] * 100_000)
+
+
+@pytest.mark.parametrize("call", ["math.max(", "math.min(", "string.char(", "('%d'):rep(7000):format("])
+def test_one_long_text_as_thousands_of_numbers_is_refused(rig, call):
+    script = "local s, t = ('0'):rep(ARGV[1]), {} for i = 1, 7000 do t[i] = s end return #tostring("
+    assert rig.run("EVAL", f"{script}{call}unpack(t)))", 0, 10) in (1, 7000)
+    assert "larger than the memory" in str(rig.run("EVAL", f"{script}{call}unpack(t)))", 0, 20_000))
+
+
+def test_an_infinite_key_is_an_invalid_number(rig):
+    assert "must not be NaN or Inf" in str(rig.run("EVAL", "return cjson.encode({[-1 / 0] = 1})", 0))
+
+
 def test_shared_tables_are_written_in_full(rig):
     """Each table lies at many depths, and cmsgpack writes nil for those below the sixteenth."""
     def expected(level, depths_left):

@@ -24,6 +24,8 @@ from resp_kv.sentinel.status import Claim, failover_request
 log = logging.getLogger("resp_kv.sentinel")
 
 LOOK_MS = 10                           # for the end of a command of several steps
+NEEDS_UPGRADE = ("ERR SENTINEL FAILOVER needs a newer cluster version: run `resp-kv cluster upgrade` "
+                 "when all nodes have this release")
 
 
 class Failovers:
@@ -41,8 +43,7 @@ class Failovers:
     def begin(self, database: int) -> None:
         """Ask a replica to replace the master of a database that has one. Raises CommandError."""
         if self.local.membership.document.cluster_version < APPOINTED_MASTERS:
-            raise CommandError("ERR SENTINEL FAILOVER needs a newer cluster version: run `resp-kv cluster "
-                               "upgrade` when all nodes have this release")
+            raise CommandError(NEEDS_UPGRADE)
         claim = self.monitor.groups[database].claim
         replaced, begun_ms = self.begun.get(database, (None, 0))
         if replaced == claim and self.monitor.clock_ms < begun_ms + self.heartbeats.silence_ms:

@@ -74,8 +74,7 @@ MISSION = {
         "test_standalone.py::test_commands_may_touch_any_keys_of_database_0"],
     "backups": [
         "test_backup.py::test_one_node", "test_backup.py::test_keys_as_they_were_between_two_backups"],
-    "released programs and data": [
-        "released/test_public_surface.py",
+    "released data": [
         "released/test_released_data.py::test_a_single_node_opens_whole[c2faaff0]",
         "released/test_released_data.py::test_a_cluster_opens_whole_and_delivers_its_hints"
         "[c2faaff0-three-nodes]"],

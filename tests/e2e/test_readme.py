@@ -14,6 +14,14 @@ ROOT = Path(__file__).parents[2]
 SCRIPTS = {page.name: "".join(blocks) for page in sorted((ROOT / "docs").glob("*.md"))
            if (blocks := re.findall(r"```sh\n(.*?)```", page.read_text(), re.DOTALL))}
 ABOUT_THE_MACHINE = ("status", "doctor")           # they may find its disk full, or its swap on
+# The pages that have programs: how many, and the tests that run them.
+PROGRAMS = {
+    "cache.md": 1,             # eviction/test_one_node.py
+    "clients.md": 6,           # applications/test_page.py and test_developer_guides.py
+    "levels.md": 2,            # test_chosen_levels.py
+    "production.md": 1,        # test_guides.py
+    "versions.md": 3,          # test_client_helper.py
+}
 
 
 def session(page, port=6379):
@@ -69,3 +77,9 @@ def test_the_shell_commands(page, redis_cli, node, tmp_path):
             assert program == "resp-kv", line
             done = CliRunner().invoke(app, words, catch_exceptions=False)
             assert done.exit_code in ((0, 2) if words[0] in ABOUT_THE_MACHINE else (0,)), (line, done.output)
+
+
+def test_no_program_is_added_without_its_test():
+    counts = {page.name: len(re.findall(r"```(?:python|js)\n", page.read_text()))
+              for page in (ROOT / "README.md", *(ROOT / "docs").glob("*.md"))}
+    assert {name: count for name, count in counts.items() if count} == PROGRAMS

@@ -16,9 +16,9 @@
 docs/internals/engine.md goes through all doors. It is part of resp-kv.
 """
 
-from engine.batch import Batch
 from engine.engine import Engine
+from engine.entries.batch import Batch
+from engine.entries.record import Record
 from engine.options import Options
-from engine.record import Record
 
 __all__ = ["Batch", "Engine", "Options", "Record"]

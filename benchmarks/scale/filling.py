@@ -18,7 +18,7 @@ from typing import Any
 
 from cluster.placement.keys import SLOTS, stored_key
 from engine import Engine, Options
-from engine.disk import Disk
+from engine.files.disk import Disk
 from engine.files.file_names import table_name
 from engine.tables.writer import TableWriter
 from resp_kv.shell.identity import Identity

@@ -5,7 +5,7 @@ import random
 import pytest
 
 from engine import Engine
-from engine.batch import Batch
+from engine.entries.batch import Batch
 from engine.short_ranges import RangeReader
 
 

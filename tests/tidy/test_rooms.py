@@ -16,7 +16,7 @@ FLOORS = {
     "engine": (
         "errors options", "coding", "entries", "files", "log memory", "tables", "reading",
         "workplace garbage bases", "steps envelopes", "replay", "recovery", "engine",
-        "rescue short_ranges staging batch disk record snapshot",
+        "rescue short_ranges staging",
     ),
     "resp_kv": (
         "advice atomic_file errors import_record pattern printable shadowing shrinking", "config dead_data",

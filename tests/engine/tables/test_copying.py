@@ -5,7 +5,7 @@ import random
 import pytest
 
 from engine import Engine, Options
-from engine.disk import Disk
+from engine.files.disk import Disk
 from engine.tables.copying import CopyingWriter
 from engine.tables.table import Table
 from engine.tables.writer import TableWriter

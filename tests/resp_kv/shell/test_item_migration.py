@@ -8,7 +8,7 @@ from cluster.placement.keys import stored_key
 from cluster.storage import residents
 from cluster.storage.item_records import items_prefix
 from cluster.versions.head import create_alone, expire_alone, head_record, spread_alone
-from engine.record import Record
+from engine.entries.record import Record
 from resp_kv.shell.storage.item_migration import LONG_NAME, Migration, migrate_items
 from tests.resp_kv.paged import PagedNode
 from tests.resp_kv.rig import START_MS

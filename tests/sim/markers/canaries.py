@@ -14,7 +14,7 @@ from unittest.mock import patch
 
 from cluster.members.certain_time import CertainTime, Reading
 from cluster.node import ClusterNode
-from engine.record import DELETE, PUT, Record
+from engine.entries.record import DELETE, PUT, Record
 
 
 def rewriting(change, world):

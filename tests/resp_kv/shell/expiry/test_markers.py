@@ -15,8 +15,8 @@ from cluster.versions.state import (
     put,
     to_record,
 )
+from engine.entries.record import Record
 from engine.garbage.filter import Filter
-from engine.record import Record
 from engine.rescue.check import check_table
 from resp_kv.shell.expiry.markers import MarkerFilter
 

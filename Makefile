@@ -140,7 +140,7 @@ test-lowest: $(READY) $(LOWEST)/.installed  #: the lowest versions of libraries 
 $(LOWEST)/.installed: pyproject.toml | $(READY)
 	@rm -rf $(LOWEST)
 	@$(BIN)/python -m pip install -q --disable-pip-version-check --no-compile --no-warn-conflicts \
-		--target $(LOWEST) $$($(BIN)/python tests/package/lowest.py autoscale client | tr -d ' ')
+		--target $(LOWEST) $$($(BIN)/python tests/package/lowest.py autoscale | tr -d ' ')
 	@touch $@
 
 fuzz: $(READY)  #: hostile bytes, SECONDS_OF_FUZZ=60 for each format
@@ -192,17 +192,16 @@ docs: $(READY)  ## generate the references of commands, directives and metrics, 
 	$(BIN)/python -m sphinx -W --keep-going -q -c docs . build/site
 	@echo "open build/site/docs/index.html"
 
-bench: bench-$(or $(NAME),server)  ## run the benchmark NAME=ycsb with ARGS="--help"; benchmarks/README.md has the names
-
 # A name is that of a package in benchmarks/, unless it stands here.
 BENCHMARK_elastic := transfer --resize --alone --gigabytes 1
 BENCHMARK_engine := engine.compare
 BENCHMARK_json := documents
 BENCHMARK_follow := cluster.follow
-bench-%: $(READY)
-	@[ -e benchmarks/$*/__main__.py -o -n "$(BENCHMARK_$*)" ] || \
-		{ echo "There is no benchmark '$*'. The names are: $(BENCHMARKS)"; exit 2; }
-	$(BIN)/python -m benchmarks.$(or $(BENCHMARK_$*),$*) $(ARGS)
+CHOSEN = $(or $(NAME),server)
+bench: $(READY)  ## run the benchmark NAME=ycsb with ARGS="--help"; benchmarks/README.md has the names
+	@[ -n "$(filter $(CHOSEN),$(BENCHMARKS))" ] || \
+		{ echo "There is no benchmark '$(CHOSEN)'. The names are: $(BENCHMARKS)"; exit 2; }
+	$(BIN)/python -m benchmarks.$(or $(BENCHMARK_$(CHOSEN)),$(CHOSEN)) $(ARGS)
 
 demo-autoscale: $(READY)  #: a cluster that follows its load for 3 minutes, and docs/autoscale.svg of it
 	$(BIN)/python -m benchmarks.elastic.autoscale $(ARGS)
@@ -260,9 +259,10 @@ $(INSTALLED): pyproject.toml $(TOOLS)
 	@$(INSTALL) -e '.[dev]'
 	@touch $@ $(RUNTIME)
 
+# With hiredis, redis-py parses the tools' replies in C.
 $(RUNTIME): pyproject.toml $(TOOLS)
 	@echo "installing dependencies into .venv"
-	@$(INSTALL) -e '.[client]'
+	@$(INSTALL) -e . hiredis
 	@touch $@
 
 $(TOOLS): pyproject.toml $(NEEDED)

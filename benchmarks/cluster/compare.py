@@ -10,7 +10,7 @@ does hits both alike; what is printed are medians over the rounds, ratios those 
     levels      ONE, QUORUM, SERIAL, ALL: the nodes' write-consistency and read-consistency
 
 ROUNDS and N (operations at P=1; deeper pipelines get five times as many) may come from the
-environment: `make bench-cluster ROUNDS=7 N=100000`. The clients are described in cases.py.
+environment: `make bench NAME=cluster ROUNDS=7 N=100000`. The clients are described in cases.py.
 The loads of applications.py also run on Kvrocks with two replicas, where it is installed.
 The rows of benchmarks/families come first, on standalone nodes of their own. Those of
 benchmarks/families/sizes follow, on one node, standalone nodes and a spread database.

@@ -1,7 +1,7 @@
 """A cluster that is merely overloaded: it shall close no connection, and keep its leaders.
 
     python -m benchmarks.failure.overload [--minutes 10]
-    make bench-failure ARGS="--case overload"
+    make bench NAME=failure ARGS="--case overload"
 
 At each of three nodes redis-benchmark keeps 50 pipelines of 32 INCRs in flight, in a whole and in a spread
 database. Beside them, counters check that each of their commands runs once. No node is favoured.

@@ -1,8 +1,8 @@
 """What naming a level in a command costs, and the trade between the levels, on three nodes.
 
-    make bench-levels
-    make bench-levels ARGS="--only words --whole"
-    make bench-levels ARGS="--only trade --rounds 3 --seconds 0.2 --plot levels.svg"
+    make bench NAME=levels
+    make bench NAME=levels ARGS="--only words --whole"
+    make bench NAME=levels ARGS="--only trade --rounds 3 --seconds 0.2 --plot levels.svg"
 
 Progress goes to standard error, and the Markdown tables to standard output. words.py and trade.py have the
 methods.

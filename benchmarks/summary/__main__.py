@@ -1,7 +1,7 @@
 """The tables of docs/performance.md: one node and three, beside Redis and Kvrocks, from one run.
 
-    make bench-summary
-    make bench-summary ARGS="--only 'GET|PFADD' --rounds 3 --seconds 0.2"
+    make bench NAME=summary
+    make bench NAME=summary ARGS="--only 'GET|PFADD' --rounds 3 --seconds 0.2"
 
 Progress goes to standard error, and the Markdown tables to standard output. measure.py has the method.
 """

@@ -1,8 +1,8 @@
 """A sustained load on far more data than memory: one node beside Kvrocks with zstd, and three nodes.
 
-    make bench-sustained
-    make bench-sustained ARGS="--only kvrocks one --seconds 720 --rate 5000"
-    make bench-sustained ARGS="--only one --keys 500000 -- --compression none"
+    make bench NAME=sustained
+    make bench NAME=sustained ARGS="--only kvrocks one --seconds 720 --rate 5000"
+    make bench NAME=sustained ARGS="--only one --keys 500000 -- --compression none"
 
 The set-ups run one after the other. Progress goes to standard error, and the Markdown tables to standard
 output. An error or a wrong reply ends the program with status 1, after all set-ups have run. open_loop.c

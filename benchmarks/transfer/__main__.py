@@ -1,9 +1,9 @@
 """How long it takes until a node has its copies, beside the full syncs of Redis and Kvrocks.
 
-    make bench-transfer                                    a lost disk at 1 and 4 GB
-    make bench-transfer ARGS="--gigabytes 1 --resize"      a join and a leave as well
-    make bench-transfer ARGS="--gigabytes 0.5 --fresh"     keys that clients have just written
-    make bench-transfer ARGS="--gigabytes 10 --alone"      without Redis and Kvrocks
+    make bench NAME=transfer                                    a lost disk at 1 and 4 GB
+    make bench NAME=transfer ARGS="--gigabytes 1 --resize"      a join and a leave as well
+    make bench NAME=transfer ARGS="--gigabytes 0.5 --fresh"     keys that clients have just written
+    make bench NAME=transfer ARGS="--gigabytes 10 --alone"      without Redis and Kvrocks
 
 The data are pairs of 500 bytes whose values compress by a little less than half (scale/filling.py). Clients
 send 1,000 INCR a second throughout, over 10,000 counters, and latency counts from when a command was due.

@@ -1,8 +1,8 @@
 """YCSB's loads on a cluster with `everysec`, beside Kvrocks with two replicas and an earlier release.
 
-    make bench-ycsb
-    make bench-ycsb ARGS="--variants all-nodes hashes"
-    make bench-ycsb ARGS="--short --only baseline current --baseline ../older --workloads C"
+    make bench NAME=ycsb
+    make bench NAME=ycsb ARGS="--variants all-nodes hashes"
+    make bench NAME=ycsb ARGS="--short --only baseline current --baseline ../older --workloads C"
 
 Progress goes to standard error, and the Markdown tables to standard output. An error or a wrong reply ends
 the program with status 1, after the tables. workloads.c describes the load, and measure.py the turns.

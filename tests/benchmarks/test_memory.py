@@ -1,4 +1,4 @@
-"""The drawn rounds of `make bench-memory`."""
+"""The drawn rounds of `make bench NAME=memory`."""
 
 from benchmarks.memory import drawing, rounds
 from benchmarks.memory.templates import LEFT_OUT, TEMPLATES

@@ -1,4 +1,4 @@
-"""Real nodes under a memory limit. `make bench-memory` does the same with ten times the limit in data."""
+"""Real nodes under a memory limit. `make bench NAME=memory` does so with ten times the limit in data."""
 
 import resource
 

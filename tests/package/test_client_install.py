@@ -113,7 +113,7 @@ def test_from_a_wheel_and_beside_the_server(tmp_path, url, server_wheel):
     environment.pip("install", "--no-compile", wheel)
     check_client_alone(environment, url)
 
-    environment.pip("install", "--no-compile", "--no-deps", f"{server_wheel}[client]")
+    environment.pip("install", "--no-compile", "--no-deps", server_wheel)
     installed = environment.installed()
     assert set(installed["resp-kv"][1]).isdisjoint(installed["resp-kv-client"][1])
     environment.pip("uninstall", "--yes", "resp-kv-client")

@@ -35,7 +35,7 @@ def resp_kv(*words, status=0):
 def test_every_requirement_has_a_lower_bound_that_is_met():
     for text in lowest(PROJECT["optional-dependencies"]):
         assert [one.operator for one in Requirement(text).specifier] == ["=="], text
-    for wanted in map(Requirement, lowest(["autoscale", "client"]) if "LOWEST" in os.environ else ()):
+    for wanted in map(Requirement, lowest(["autoscale"]) if "LOWEST" in os.environ else ()):
         assert version(wanted.name) in wanted.specifier
 
 

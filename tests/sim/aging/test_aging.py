@@ -1,4 +1,4 @@
-"""The short form of `make bench-aging`: with constant live data, no count follows the history."""
+"""The short form of `make bench NAME=aging`: with constant live data, no count follows the history."""
 
 import gc
 

@@ -85,7 +85,6 @@ class DeadData:
             "dead_estimated_ms": self.estimated_ms,
             "dead_waits_for": self.waits_for if self.awaiting_bytes else "",
             "dead_absent_nodes": " ".join(self.absent_nodes),
-            "dead_needs_upgrade": 0,           # for the tools of release 0.5.0, which require it
             "dead_held_by": ". ".join(holder.sentence for holder in holders_of([self])).replace(",", ""),
         }                                  # some clients split a value of INFO at its commas
 

@@ -141,7 +141,6 @@ class Founding:
     def view(self):
         if len(self.words) < len(self.others) or self.claimed_by:
             return INCOMPLETE
-        # A release that ignores data at founding hashes the members only, and so never agrees.
         with_data = self.with_data()
         return hash_of([self.members(), with_data] if with_data else self.members())
 

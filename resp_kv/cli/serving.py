@@ -44,7 +44,7 @@ def serve(arguments: list[str]) -> None:
     if arguments[:1] == ["-"]:
         piped = standard_input()
         sys.stdin = io.StringIO(piped)
-    config, place = _configuration(arguments, is_trial)
+    config, place = _configuration(arguments)
     count = processes.wanted(config)
     if is_new:
         _allow_founding(config, count)
@@ -77,12 +77,11 @@ def serve(arguments: list[str]) -> None:
     sys.exit(status or 0)
 
 
-def _configuration(arguments, is_trial):
-    """Return the Config, and the start.Place of one of several `processes` or None. A trial is no child of
-    the watching process, so it finds the record only if it has inherited it."""
+def _configuration(arguments):
+    """Return the Config, and the start.Place of one of several `processes` or None."""
     try:
         path, settings = load(arguments)
-        if start.is_watched(settings) and (not is_trial or start.inherited_descriptors()):
+        if start.is_watched(settings):
             return start.join(settings)
         return configuration.from_settings(path, settings), None
     except ArgumentError as error:

@@ -44,8 +44,8 @@ def ignore_harmless() -> None:
 
 
 def prepare_exec() -> None:
-    """Keep a stopping signal for the next program. A release without this file would never unblock it."""
-    if os.getpid() == 1 and os.path.exists(__file__):
+    """Keep a stopping signal for the next program."""
+    if os.getpid() == 1:
         signal.pthread_sigmask(signal.SIG_BLOCK, STOPPING)
 
 

@@ -15,6 +15,7 @@ from resp_kv.cli import serving
 from resp_kv.cli.failure import Failure
 from resp_kv.config.config import Config
 from resp_kv.shell.preflight import CannotStart
+from resp_kv.shell.sizing.limits import PROCESSES_VARIABLE
 from tests.e2e.two_servers import free_port
 
 ROOT = Path(__file__).parents[3]
@@ -55,6 +56,14 @@ def test_arguments_reach_the_server(started, tmp_path):
     assert serve("--port", port, "--dir", tmp_path, "--bind", "127.0.0.1", "-::1") == 0
     assert started[0].get("port") == port
     assert started[0].get("bind") == ("127.0.0.1", "-::1")
+
+
+@pytest.mark.parametrize("trial", [(), ("--test-config",)])
+def test_a_process_is_refused_if_its_watching_process_has_no_record(tmp_path, monkeypatch, trial):
+    monkeypatch.setenv(PROCESSES_VARIABLE, "2")
+    port = free_port(2)
+    assert "stop and start the server as a whole" in refusal(
+        "--dir", tmp_path, "--shared-port", port, "--port", port + 1, *trial)
 
 
 def test_missing_folder_is_made_and_said(started, tmp_path, capfd):

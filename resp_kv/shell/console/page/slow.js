@@ -8,11 +8,8 @@ const TOOL_NAME = "resp-kv-tool";          // as in config/sentinel.py
 const ENTRIES = "1024";
 const ROWS_OF_CAUSE = 5, ROWS_MAX = 30, LONGEST_ROWS = 3, LETTERS_MAX = 120;
 
-// An older release has only SLOWLOG GET, and tells no causes.
-function entriesOf({ node, answers: [explained, plain] }) {
-  const entries = explained.value ?? (plain.value ?? []).map(([id, time, usec, command, client, name]) =>
-    ({ id, time, usec, command, client, name, parts: [] }));
-  return entries.filter(({ name }) => name !== TOOL_NAME).map((entry) => ({ ...entry, at: node }));
+function entriesOf({ node, answers: [explained] }) {
+  return explained.value.filter(({ name }) => name !== TOOL_NAME).map((entry) => ({ ...entry, at: node }));
 }
 
 // A frequent cause, such as a distant replica, must not crowd out the others. Nor must those that waited
@@ -41,8 +38,8 @@ function rowOf({ time, usec, command, key, level, parts, at: node, client }) {
 }
 
 export async function lookAtSlowCommands() {
-  const all = await askAll([["SLOWLOG", "EXPLAIN", ENTRIES], ["SLOWLOG", "GET", `${ROWS_OF_CAUSE}`]]);
-  const errorOf = ({ failure, answers }) => failure ?? (answers[0].error && answers[1].error);
+  const all = await askAll([["SLOWLOG", "EXPLAIN", ENTRIES]]);
+  const errorOf = ({ failure, answers }) => failure ?? answers[0].error;
   const read = all.filter((told) => !errorOf(told));
   const missing = all.filter(errorOf).map((told) => sentence(`Not shown for ${told.node}: ${errorOf(told)}`)).join(" ");
   const entries = read.flatMap(entriesOf), shown = chosen(entries);

@@ -21,7 +21,7 @@ def cluster(tmp_path):
 
 def fill_disk(node):
     node.store.space = SimpleNamespace(room=refuse, admit_addition=refuse, admit_removal=lambda: None,
-                                       has_spare_room=lambda: False)
+                                       has_spare_room=lambda: False, invites_upkeep=lambda: False)
     node.store.is_full = True
 
 

@@ -178,5 +178,6 @@ def test_large_values_are_read_once_for_all_surveys(engine):
     first, before = survey(engine, 100, engine.greatest_hlc + 1), read_bytes()
     assert survey(engine, 100, engine.greatest_hlc + 1).shares == first.shares
     assert read_bytes() - before < size
-    dead_bytes = sum(first.shares[table.number] * table.file_bytes for table in engine.version.tables())
+    sizes = {table.number: table.file_bytes for table in engine.version.tables()}
+    dead_bytes = sum(share * sizes[number] for number, share in first.shares.items())
     assert 6 * size < dead_bytes < 8 * size

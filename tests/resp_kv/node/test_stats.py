@@ -3,7 +3,7 @@ from resp_kv.node.traffic import Traffic
 
 
 class Shared:
-    hits = misses = expired = 0
+    hits = misses = cache_hits = cache_misses = expired = 0
 
 
 def test_a_rate_is_the_mean_of_the_last_samples():

@@ -6,24 +6,16 @@ verified: an issuer is found by its name alone.
 
 A bundle may hold authorities that have expired and are not needed. So only the chain of the node's own
 certificate counts, and of several issuers with one name the best.
-
-    certificate := { signed, ... }
-    signed      := { version?, serial, algorithm, issuer, { not_before, not_after }, subject, ... }
-
-Sources: RFC 5280, section 4.1; RFC 7468 for the text form.
 """
 
 import base64
 import re
-from collections.abc import Iterator
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import NamedTuple
 
 PEM = re.compile(rb"-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----(.*?)-----END", re.DOTALL)
-VERSION_TAG, SHORT_TIME_TAG = 0xA0, 0x17
-LONG_LENGTH = 0x80
 
 
 class Certificate(NamedTuple):
@@ -55,7 +47,7 @@ def read_certificates(directive: str, path: Path) -> list[Certificate]:
     found = []
     with suppress(OSError):
         for text in PEM.findall(path.read_bytes()):
-            with suppress(ValueError, IndexError):
+            with suppress(ValueError):
                 found.append(decode(directive, base64.b64decode(text)))
     return found
 
@@ -75,31 +67,10 @@ def best_of(certificates: list[Certificate]) -> Certificate:
 
 
 def decode(directive: str, encoded: bytes) -> Certificate:
-    """Raises ValueError or IndexError."""
-    (_, whole), *_ = elements(encoded)
-    (_, signed), *_ = elements(whole)
-    fields = [content for tag, content in elements(signed) if tag != VERSION_TAG]
-    _, _, issuer, validity, subject = fields[:5]
-    not_before, not_after = [time_of(tag, text) for tag, text in elements(validity)]
-    return Certificate(directive, subject, issuer, not_before, not_after)
+    """Raises ValueError. Only a node with TLS spends memory on the library, and loads it at its start."""
+    from asn1crypto import x509
 
-
-def elements(encoded: bytes) -> Iterator[tuple[int, bytes]]:
-    """Yield (tag, content) of each DER element."""
-    at = 0
-    while at < len(encoded):
-        tag, size = encoded[at], encoded[at + 1]
-        at += 2
-        if size > LONG_LENGTH:
-            digits = encoded[at:at + size - LONG_LENGTH]
-            size = int.from_bytes(digits, "big")
-            at += len(digits)
-        yield tag, encoded[at:at + size]
-        at += size
-
-
-def time_of(tag: int, text: bytes) -> datetime:
-    if tag == SHORT_TIME_TAG:
-        text = (b"19" if text[:2] >= b"50" else b"20") + text
-    month, day, hour, minute, second = [int(text[at:at + 2]) for at in range(4, 14, 2)]
-    return datetime(int(text[:4]), month, day, hour, minute, second, tzinfo=UTC)
+    parsed = x509.Certificate.load(encoded)
+    return Certificate(directive, parsed.subject.dump(), parsed.issuer.dump(),
+                       parsed.not_valid_before.replace(tzinfo=UTC),        # a time may lack its zone
+                       parsed.not_valid_after.replace(tzinfo=UTC))

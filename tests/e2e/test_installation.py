@@ -15,8 +15,8 @@ from tests.e2e.watched_server import MARK
 IMPORTING_LATE = {
     "engine/__init__.py", "engine/coding/libraries.py", "engine/rescue/salvage.py",
     "engine/tables/writer.pyx", "resp_kv/__main__.py",
-    "resp_kv/commands/__init__.py", "resp_kv/commands/ordered.pxd", "resp_kv/shell/preflight.py",
-    "resp_kv/shell/server.py", "resp_kv/shell/storage/field_purger.py"}
+    "resp_kv/commands/__init__.py", "resp_kv/commands/ordered.pxd", "resp_kv/shell/certificates.py",
+    "resp_kv/shell/preflight.py", "resp_kv/shell/server.py", "resp_kv/shell/storage/field_purger.py"}
 
 
 def use_everything(client, metrics_port, console_port):

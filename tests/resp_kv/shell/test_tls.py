@@ -10,8 +10,9 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.serving import serve
 from resp_kv.config import config as configuration
 from resp_kv.errors import CommandError
+from resp_kv.shell.certificates import read_certificates
 from resp_kv.shell.tls import Tls, client_context
-from tests.e2e.certificates import date, make_certificates, needs_openssl, tls_options
+from tests.e2e.certificates import date, make_certificates, needs_openssl, openssl, tls_options
 
 pytestmark = needs_openssl
 AES_128, AES_256 = "ECDHE-ECDSA-AES128-GCM-SHA256", "ECDHE-ECDSA-AES256-GCM-SHA384"
@@ -71,6 +72,14 @@ def test_the_trial_refuses_a_certificate_that_is_out_of_date(folder, name, direc
 def test_a_certificate_that_lasts_beyond_2049_is_valid(folder):
     date(folder, "node", -1, 40 * 365)
     assert trial(folder) == ""
+
+
+def test_a_trusted_certificate_is_read_behind_a_damaged_one(folder):
+    openssl(folder, "x509", "-in", "ca.crt", "-addtrust", "serverAuth", "-out", "trusted")
+    damaged = "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n"
+    (folder / "bundle").write_text(damaged + (folder / "trusted").read_text())
+    [found] = read_certificates("tls-ca-cert-file", folder / "bundle")
+    assert [found] == read_certificates("tls-ca-cert-file", folder / "ca.crt") and not found.problem
 
 
 def test_an_expired_authority_counts_only_where_it_is_needed(folder):

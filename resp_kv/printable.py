@@ -30,10 +30,10 @@ def _escape_sequence(letter: str) -> str:
     return letter.encode("unicode_escape").decode("ascii")
 
 
-def size(count: float) -> str:
-    """Return a number of bytes as people read it."""
+def size(count: float, form: str = ".0f") -> str:
+    """Return a number of bytes as people read it. `form` is the format of the number below a terabyte."""
     for unit in ("bytes", "KB", "MB", "GB"):
-        if count < 1000:
-            return f"{count:.0f} {unit}"
+        if count < 999.5:
+            return f"{count:{form}} {unit}"
         count /= 1000
-    return f"{count:.1f} TB"
+    return f"{count:,.2f} TB"

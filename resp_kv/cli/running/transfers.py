@@ -3,10 +3,12 @@
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 from typing import Any, NamedTuple
 
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
+from resp_kv.printable import size
 from resp_kv.resp.info import fields_of_info
 
 ASK_S = 2.0
@@ -31,6 +33,7 @@ class Transfer(NamedTuple):
     def figures(self) -> str:
         if not self.done_bytes:
             return "no data yet"
+        amount = partial(size, form=".3g")         # so that progress shows within a gigabyte
         done = (f"{amount(self.done_bytes)} so far" if self.total_bytes == UNKNOWN
                 else f"{amount(self.done_bytes)} of about {amount(self.total_bytes)}")
         left = f"{span(self.seconds_left)} left" if self.seconds_left > 0 else "time left not known yet"
@@ -96,15 +99,6 @@ def ask_members(members: Iterable[Mapping[str, Any]], password: str) -> dict[str
         with suppress(Failure), Connection(address, password, ASK_S) as node:
             infos[address] = fields_of_info(node.ask("INFO", "cluster"))
     return infos
-
-
-def amount(count: float) -> str:
-    """Return bytes with three significant digits, so that progress shows within a gigabyte."""
-    for unit in ("bytes", "KB", "MB", "GB"):
-        if count < 999.5:
-            return f"{count:.3g} {unit}"
-        count /= 1000
-    return f"{count:,.2f} TB"
 
 
 def span(seconds: int) -> str:

@@ -12,6 +12,7 @@ the port shows numbers and addresses, no keys and no values, and is open to this
 import asyncio
 import contextlib
 import logging
+from email.parser import HeaderParser
 
 from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import choose_encoder
@@ -76,7 +77,7 @@ class Pages:
                 writer.close()
 
     def answer(self, head):
-        request, *headers = head.split("\r\n")
+        request, _, headers = head.partition("\r\n")
         method, _, rest = request.partition(" ")
         path = rest.partition(" ")[0].partition("?")[0]
         if method not in ("GET", "HEAD"):
@@ -90,7 +91,7 @@ class Pages:
     def page(self, path, headers):
         """(status, content type, body)"""
         if path == "/metrics":
-            encoder, kind = choose_encoder(accepted(headers))
+            encoder, kind = choose_encoder(HeaderParser().parsestr(headers).get("Accept", ""))
             return "200 OK", kind, encoder(self.registry)
         if path == "/readyz":
             reason = self.not_ready()
@@ -98,12 +99,3 @@ class Pages:
                 return "503 Service Unavailable", TEXT, f"{printable(reason)}\n".encode()
             return "200 OK", TEXT, b"ok\n"
         return "404 Not Found", TEXT, b"there are /metrics, /healthz and /readyz\n"
-
-
-def accepted(headers):
-    """The value of the header Accept."""
-    for line in headers:
-        name, _, value = line.partition(":")
-        if name.strip().lower() == "accept":
-            return value.strip()
-    return ""

@@ -19,10 +19,10 @@ from tests.e2e.two_servers import free_port
 DEPLOY = Path(__file__).parents[2] / "deploy" / "prometheus"
 
 
-def get(port, path, method="GET"):
+def get(port, path, method="GET", **headers):
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
     try:
-        connection.request(method, path)
+        connection.request(method, path, headers=headers)
         reply = connection.getresponse()
         return reply.status, reply.read().decode()
     finally:
@@ -43,6 +43,8 @@ def test_one_node(make_node):
     seen = metrics(port)
     assert seen["resp_kv_command_seconds_count set"] == 1 and seen["process_resident_memory_bytes"] > 0
     assert seen["resp_kv_request_seconds_count set none"] == 1
+    assert get(port, "/metrics", accept="application/openmetrics-text; version=1.0.0")[1].endswith("# EOF\n")
+    assert "# EOF" not in get(port, "/metrics")[1]
     assert get(port, "/healthz") == get(port, "/readyz") == (200, "ok\n")
     assert get(port, "/healthz", "HEAD") == (200, "")
     assert get(port, "/")[0] == 404 and get(port, "/metrics", "POST")[0] == 405

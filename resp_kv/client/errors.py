@@ -10,8 +10,12 @@ Other mistakes (a wrong password, a bad argument) stay redis-py's own exceptions
 """
 
 import re
+from typing import TYPE_CHECKING, Any
 
 import redis
+
+if TYPE_CHECKING:
+    from .requests import Key, Versions
 
 MAY_HAVE_HAPPENED = "may still take effect"     # in an error after which some replica may have the write
 NOTHING_DONE = "; nothing was done"             # ends an error after which none has
@@ -37,7 +41,7 @@ class TooManySiblings(ClientError):
 class Conflict(ClientError):
     """`versions` has the siblings, and the context for a put that resolves them."""
 
-    def __init__(self, key, versions):
+    def __init__(self, key: "Key", versions: "Versions[Any]") -> None:
         super().__init__(f"{key!r} has {len(versions.values)} concurrent versions and no resolver "
                          "was given")
         self.versions = versions
@@ -75,5 +79,5 @@ def moved_to(error: redis.RedisError) -> tuple[str, int] | None:
     return (match[1], int(match[2])) if match else None
 
 
-def _lost(text, writing):
+def _lost(text: str, writing: bool) -> ClientError:
     return UnknownOutcome(text) if writing else Unavailable(text)

@@ -22,13 +22,13 @@ read before the function runs, for a key that has ended by the second reading.
 
 import random
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Generic, TypeVar
 
 import redis
 
-from .codec import TEXT, Codec
+from .codec import Codec, Value
 from .errors import (
     ClientError,
     Conflict,
@@ -48,12 +48,18 @@ NO_TTL, NO_KEY = -1, -2          # as PTTL has them
 # as siblings. A write without any context replaces everything.
 EMPTY_CONTEXT: bytes = b""
 
+Key = str | bytes
+Level = str | int                # a name such as "ONE", or a number of replicas
+Function = Callable[[Any], Any]  # of the application
+Words = tuple[str | bytes | int, ...]
+Result = TypeVar("Result")
+
 
 @dataclass(frozen=True, slots=True)
 class Command:
     """`address` is where MOVED sent us; None: the node that is used now."""
 
-    words: tuple
+    words: Words
     address: tuple[str, int] | None = None
 
 
@@ -71,20 +77,24 @@ class Pause:
 class Call:
     """Code of the application, which may be a coroutine function for the asyncio client."""
 
-    function: Callable
+    function: Function
     argument: Any
 
 
+Step = Command | NextNode | Pause | Call
+Steps = Generator[Step, Any, Result]
+
+
 @dataclass(frozen=True, slots=True)
-class Versions:
+class Versions(Generic[Value]):
     """What is stored under a key: no value, one, or concurrent ones (siblings), the latest write
     first; None stands for a deleted or expired one. A put with this context replaces exactly these."""
 
     context: bytes
-    values: list
+    values: list[Value | None]
 
     @property
-    def in_conflict(self):
+    def in_conflict(self) -> bool:
         return len(self.values) > 1
 
 
@@ -97,7 +107,7 @@ class Expiry:
     monotonic_s: float | None = None
     is_left_to_server: bool = False
 
-    def options(self) -> dict[str, int | None]:
+    def options(self) -> dict[str, Any]:
         """Return the options for a put that is sent now."""
         if self.is_left_to_server:
             return {"keepttl": True}
@@ -107,40 +117,55 @@ class Expiry:
 
 
 @dataclass(frozen=True, slots=True)
-class Habits:
+class Habits(Generic[Value]):
     """What one client does where a call does not say otherwise."""
 
-    codec: Codec = TEXT
-    resolver: Callable[[list], Any] | None = None
+    codec: Codec[Value]
+    resolver: Function | None = None
     retries: int = 5
 
 
-def get_versions(habits, key, level=None, timeout_ms=None):
+def consistency(read_level: Level | None, write_level: Level | None) -> Words:
+    """Return the command that gives a connection these levels, or no words if there are none."""
+    read = () if read_level is None else ("READ", read_level)
+    write = () if write_level is None else ("WRITE", write_level)
+    return ("KV.CONSISTENCY", *read, *write) if read or write else ()
+
+
+def get_versions(habits: Habits[Value], key: Key, level: Level | None = None,
+                 timeout_ms: int | None = None) -> Steps[Versions[Value]]:
     words = ("KV.GET", key, *_level("R", level), *_timeout(timeout_ms))
     context, siblings = yield from _repeated(words, habits.retries, writing=False)
     values = [None if text is None else habits.codec.decode(text) for text in siblings]
     return Versions(context, values)
 
 
-def get(habits, key, resolver=None, level=None, timeout_ms=None):
+def get(habits: Habits[Value], key: Key, resolver: Function | None = None, level: Level | None = None,
+        timeout_ms: int | None = None) -> Steps[Value | None]:
     versions = yield from get_versions(habits, key, level, timeout_ms)
     return (yield from _resolved(habits, key, versions, resolver))
 
 
-def put(habits, key, value, context=None, *, level=None, timeout_ms=None, idempotent=False,
-        **expiry):
+def put(habits: Habits[Value], key: Key, value: Value, context: bytes | None = None, *,
+        level: Level | None = None, timeout_ms: int | None = None, idempotent: bool = False,
+        **expiry: Any) -> Steps[bytes]:
     words = ("KV.SET", key, habits.codec.encode(value), *_context(context), *_level("W", level),
              *_expiry(**expiry), *_timeout(timeout_ms))
-    return (yield from _repeated(words, habits.retries, writing=True, idempotent=idempotent))
+    written: bytes = yield from _repeated(words, habits.retries, writing=True, idempotent=idempotent)
+    return written
 
 
-def delete(habits, key, context=None, *, level=None, idempotent=False):
+def delete(habits: Habits[Value], key: Key, context: bytes | None = None, *, level: Level | None = None,
+           idempotent: bool = False) -> Steps[bytes]:
     words = ("KV.DEL", key, *_context(context), *_level("W", level))
-    return (yield from _repeated(words, habits.retries, writing=True, idempotent=idempotent))
+    written: bytes = yield from _repeated(words, habits.retries, writing=True, idempotent=idempotent)
+    return written
 
 
-def update(habits, key, function, resolver=None, *, retries=None, idempotent=False,
-           read_level=None, write_level=None, keepttl=None, **expiry):
+def update(habits: Habits[Value], key: Key, function: Function, resolver: Function | None = None, *,
+           retries: int | None = None, idempotent: bool = False, read_level: Level | None = None,
+           write_level: Level | None = None, keepttl: bool | None = None,
+           **expiry: Any) -> Steps[Value | None]:
     is_given = _expiry(**expiry, keepttl=bool(keepttl)) not in ((), ("KEEPTTL",))
     keeps_expiry = not is_given and (keepttl is None or keepttl)
     once = Habits(habits.codec, habits.resolver, 0)
@@ -152,7 +177,7 @@ def update(habits, key, function, resolver=None, *, retries=None, idempotent=Fal
             earlier = yield from _stored_expiry(habits, key, read_level)
             if earlier is None:            # the key has ended since it was read
                 versions = Versions(versions.context, [None])
-        value = yield Call(function, (yield from _resolved(habits, key, versions, resolver)))
+        value: Value | None = yield Call(function, (yield from _resolved(habits, key, versions, resolver)))
         # KEEPTTL needs the connection's read level, which may be above `read_level`.
         kept = Expiry(is_left_to_server=keeps_expiry and read_level is None)
         if earlier is not None and value is not None:
@@ -170,9 +195,10 @@ def update(habits, key, function, resolver=None, *, retries=None, idempotent=Fal
             if failures > retries or not repeatable:
                 raise
             yield from _before_repetition(error, failures)
+    raise ValueError("retries must not be negative")
 
 
-def _stored_expiry(habits, key, level):
+def _stored_expiry(habits: Habits[Value], key: Key, level: Level | None) -> Steps[Expiry | None]:
     """The Expiry of the newest sibling that lives, or None if none does.
 
     PEXPIRETIME sees only the newest sibling, and needs the connection's level, which may be above `level`.
@@ -193,16 +219,18 @@ def _stored_expiry(habits, key, level):
     return None
 
 
-def _resolved(habits, key, versions, resolver):
+def _resolved(habits: Habits[Value], key: Key, versions: Versions[Value],
+              resolver: Function | None) -> Steps[Value | None]:
     resolver = resolver or habits.resolver
     if not versions.in_conflict:
         return versions.values[0] if versions.values else None
     if resolver is None:
         raise Conflict(key, versions)
-    return (yield Call(resolver, versions.values))
+    value: Value | None = yield Call(resolver, versions.values)
+    return value
 
 
-def _repeated(words, retries, *, writing, idempotent=False):
+def _repeated(words: Words, retries: int, *, writing: bool, idempotent: bool = False) -> Steps[Any]:
     """The reply to a command, repeated as far as that is safe."""
     failures, address = 0, None
     redirects = 0
@@ -224,32 +252,33 @@ def _repeated(words, retries, *, writing, idempotent=False):
         yield from _before_repetition(outcome, failures)
 
 
-def _may_repeat(error, idempotent):
+def _may_repeat(error: Exception, idempotent: bool) -> bool:
     return isinstance(error, Unavailable) or (idempotent and isinstance(error, UnknownOutcome))
 
 
-def _before_repetition(error, failures):
+def _before_repetition(error: Exception, failures: int) -> Steps[None]:
     if not isinstance(error, TooManySiblings):
         yield NextNode()
     # Clients that failed together should not come back together.
     yield Pause(min(PAUSE_S_MAX, PAUSE_S * 2 ** (failures - 1)) * random.uniform(0.5, 1))
 
 
-def _level(letter, level):
+def _level(letter: str, level: Level | None) -> Words:
     if level is None:
         return ()
     return ("LEVEL", level) if isinstance(level, str) else (letter, level)
 
 
-def _context(context):
+def _context(context: bytes | None) -> Words:
     return () if context is None else ("CONTEXT", context)
 
 
-def _timeout(timeout_ms):
+def _timeout(timeout_ms: int | None) -> Words:
     return () if timeout_ms is None else ("TIMEOUT", timeout_ms)
 
 
-def _expiry(ex=None, px=None, exat=None, pxat=None, keepttl=False):
+def _expiry(ex: int | None = None, px: int | None = None, exat: int | None = None, pxat: int | None = None,
+            keepttl: bool = False) -> Words:
     given = [(name, number) for name, number in
              (("EX", ex), ("PX", px), ("EXAT", exat), ("PXAT", pxat)) if number is not None]
     if len(given) + keepttl > 1:

@@ -409,6 +409,54 @@ def test_every_call_sends_its_level(client, key):
     assert client.get(key) == "v"
 
 
+def levels_of(name, node):
+    """Return the read and write level of each connection of this name."""
+    with node.client() as plain:
+        return [(row["read-level"], row["write-level"]) for row in plain.client_list() if row["name"] == name]
+
+
+@only_in("single", "spread")
+def test_default_levels_hold_again_on_a_new_connection(make_client, store, key):
+    client = make_client(store.addresses, read_level="ONE", write_level="ALL", client_name=key)
+    client.put(key, "v")
+    assert levels_of(key, store.nodes[0]) == [("ONE", "ALL")]
+    with store.nodes[0].client() as plain:
+        [number] = [row["id"] for row in plain.client_list() if row["name"] == key]
+        plain.client_kill_filter(number)
+    assert client.get(key) == "v"
+    assert levels_of(key, store.nodes[0]) == [("ONE", "ALL")]
+
+
+@only_in("spread")
+def test_default_levels_follow_moved(make_client, store, configure, key):
+    configure("cluster-redirect", "yes")
+    for address in store.addresses:
+        make_client(address, write_level="ALL", client_name=key).put(key, "v")
+    assert [levels for node in store.nodes for levels in levels_of(key, node)] == [("QUORUM", "ALL")] * 5
+
+
+@only_in("single")
+def test_default_levels_come_after_the_callers_own_hook(make_client, store, key):
+    prepared = []
+
+    def prepare(connection):
+        prepared.append(connection)
+        return connection.on_connect()
+
+    make_client(store.addresses, read_level=1, client_name=key, redis_connect_func=prepare).get(key)
+    assert len(prepared) == 1 and levels_of(key, store.nodes[0]) == [("ONE", "QUORUM")]
+
+
+@only_in("single")
+@pytest.mark.parametrize("level", [{"read_level": "ANY"}, {"write_level": "MOST"}, {"write_level": 4}])
+def test_a_wrong_default_level_fails_every_call(make_client, store, plain, key, level):
+    client = make_client(store.addresses, **level)
+    for _ in range(2):
+        with pytest.raises(redis.ResponseError, match="level"):
+            client.put(key, "v")
+    assert plain.get(key) is None
+
+
 def test_bad_arguments_are_errors_of_redis_py(client, key):
     for arguments, message in [({"level": "SOME"}, "SOME"), ({"context": b"damaged"}, "context"),
                                ({"px": 0}, "invalid expire time"), ({"timeout_ms": 0}, "milliseconds")]:
@@ -451,7 +499,7 @@ def test_moved_is_followed_and_is_no_retry(make_client, store, configure, key):
 
 
 @only_in("single", "spread")
-@pytest.mark.parametrize("example", EXAMPLES, ids=["cart", "asyncio", "contexts"])
+@pytest.mark.parametrize("example", EXAMPLES, ids=["cart", "asyncio", "contexts", "conflicts", "levels"])
 def test_examples_of_the_document(store, example):
     example = re.sub(r"127\.0\.0\.1:700([1-3])", lambda found: store.addresses[int(found[1]) - 1], example)
     exec(compile(example.replace("resp_kv_client", "resp_kv.client"), "versions.md", "exec"), {})
@@ -500,3 +548,20 @@ def test_a_node_dies_and_the_client_goes_on(make_client, store, failing, key):
     with pytest.raises(Unavailable, match="NOQUORUM"):
         make_client(store.addresses[1], retries=0).put(key, "refused", level="ALL")
     assert client.get(key) == {"before", "after"}
+
+
+@only_in("spread")
+def test_default_levels_hold_at_the_next_node(make_client, store, failing, key):
+    low = make_client(store.addresses, read_level="ONE", write_level="ONE")
+    high = make_client(store.addresses[2], write_level="ALL", retries=0)
+    high.put(key, "old", ex=HOUR_S)
+    assert low.get(key) == "old"
+    failing.kill(0)
+    failing.kill(1)
+    assert eventually(lambda: low.get(key)) == "old"
+    assert low.update(key, lambda text: "new", idempotent=True) == "new"
+    low.put(key, "newer", keepttl=True)
+    with pytest.raises(Unavailable, match="NOQUORUM"):
+        high.put(key, "refused")
+    high.put(key, "newest", level="ONE")
+    assert low.get(key) == "newest"

@@ -30,6 +30,32 @@ with Client(sys.argv[1], codec=JSON_SET, resolver=union) as client:
     client.put("cart", {{"eggs"}}, EMPTY_CONTEXT)
     print(*sorted(client.get("cart")))
 """
+# Strict mypy reports an `ignore` that is not needed, so each such line must be an error.
+TYPED_PROGRAM = """
+from typing import Any, assert_type
+from {package} import JSON_SET, AsyncClient, Client, Codec, Conflict, Versions, last_write, union
+
+with Client("a:1", read_level="ONE", write_level=2, resolver=last_write, password="word") as texts:
+    assert_type(texts.get("k"), str | None)
+    assert_type(texts.get_versions(b"k"), Versions[str])
+    assert_type(texts.delete("k", texts.put("k", "v", ex=5)), bytes)
+    texts.put("k", 1)  # type: ignore[arg-type]
+    texts.update("k", lambda text: text.upper())  # type: ignore[union-attr]
+
+carts = Client(["a:1", "b:1"], codec=JSON_SET, resolver=union)
+try:
+    assert_type(carts.update("k", lambda items: (items or set()) | {{"milk"}}), set[Any] | None)
+except Conflict as conflict:
+    assert_type(conflict.versions.in_conflict, bool)
+
+async def increment(number: int | None) -> int:
+    return (number or 0) + 1
+
+async def main(codec: Codec[int]) -> None:
+    async with AsyncClient("a:1", codec=codec, resolver=last_write) as numbers:
+        assert_type(await numbers.update("k", increment), int | None)
+        assert_type(await numbers.update("k", lambda number: (number or 0) + 1), int | None)
+"""
 LISTING = """
 import importlib.metadata, json
 print(json.dumps({each.name: [each.version, [str(file) for file in each.files]]
@@ -50,6 +76,11 @@ class Environment:
     def run(self, program, *words):
         return subprocess.run([self.python, "-I", "-c", program, *words], cwd=self.folder, check=True,
                               stdout=subprocess.PIPE, text=True).stdout
+
+    def check_types(self, program):
+        (self.folder / "program.py").write_text(program)
+        subprocess.run([sys.executable, "-m", "mypy", "--strict", "--config-file=", "--python-executable",
+                        self.python, "program.py"], cwd=self.folder, check=True)
 
     def installed(self):
         """Return {name: [version, files]}. Before Python 3.11.3, redis-py needs async-timeout."""
@@ -112,12 +143,14 @@ def test_from_a_wheel_and_beside_the_server(tmp_path, url, server_wheel):
     environment = Environment(tmp_path / "environment")
     environment.pip("install", "--no-compile", wheel)
     check_client_alone(environment, url)
+    environment.check_types(TYPED_PROGRAM.format(package="resp_kv_client"))
 
     environment.pip("install", "--no-compile", "--no-deps", server_wheel)
     installed = environment.installed()
     assert set(installed["resp-kv"][1]).isdisjoint(installed["resp-kv-client"][1])
     environment.pip("uninstall", "--yes", "resp-kv-client")
     assert environment.run(PROGRAM.format(package="resp_kv.client"), url) == "eggs milk\n"
+    environment.check_types(TYPED_PROGRAM.format(package="resp_kv.client"))
 
 
 @pytest.mark.long

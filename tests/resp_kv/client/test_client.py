@@ -11,7 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.quorum import outcome
-from resp_kv.client import Client, union
+from resp_kv.client import Client, Codec, union
 from resp_kv.client.endpoints import endpoints
 from resp_kv.client.errors import MAY_HAVE_HAPPENED
 
@@ -28,6 +28,15 @@ def test_union_of_deleted_siblings():
 def test_bad_addresses(nodes):
     with pytest.raises(ValueError, match="such as '127.0.0.1:7001'"):
         Client(nodes)
+
+
+def test_a_codec_can_be_made_with_the_type_of_its_values():
+    assert Codec[int](b"%d".__mod__, int).decode(b"7") == 7
+
+
+def test_an_update_does_not_end_in_silence_without_a_try():
+    with pytest.raises(ValueError, match="retries must not be negative"):
+        Client("a:1").update("key", str.upper, retries=-1)
 
 
 def test_options_that_would_break_the_promises():

@@ -7,8 +7,9 @@ large it is, and which writes to refuse while it is in use.
 Space leaves the reserve in small amounts and only when a write has failed without it. Whatever has filled the
 disk may still be writing, and would take all that is set free at once.
 
-The file has no content, and its length is its only state. A file system that cannot allocate space ahead, or
-that compresses it away, keeps no reserve. Spare files (disk_spares.py) hold inodes, and the space of what is
+Nobody reads the file, and its length is its only state. It grows by fallocate without flags, which NFS 4.2
+has too, and where that call is missing, by writing. A file system that accepts the call but allocates
+nothing, as ZFS does, keeps no reserve. Spare files (disk_spares.py) hold inodes, and the space of what is
 replaced while the disk is full.
 """
 
@@ -18,19 +19,33 @@ from contextlib import suppress
 
 from engine.files.disk cimport AT_END, Disk, File
 from engine.files.disk_gauge cimport WRITE, DiskGauge, GaugedFile
-from libc.errno cimport EDQUOT, EFBIG, EINTR, ENOSPC, errno
+from libc.errno cimport EDQUOT, EFBIG, EINTR, ENOSPC, ENOSYS, EOPNOTSUPP, errno
 from libc.stdint cimport int64_t, uint64_t
-from posix.unistd cimport pwrite, write
+from posix.unistd cimport fdatasync, pwrite, write
 
 from engine.files.disk_spares import Spares, protect
+
+cdef extern from "unistd.h" nogil:
+    long syscall(long number, ...)
+
+cdef extern from "sys/syscall.h":
+    enum: SYS_fallocate
+
+cdef extern from "sys/vfs.h" nogil:
+    struct statfs:
+        long f_type
+    int fstatfs(int fd, statfs* about)
 
 FILE = "kv-reserve"
 STEP_BYTES = 256 << 10         # given up at a time
 LAST_BYTES = 2 * STEP_BYTES    # tables do not get these, so that the log can still record a range delete
 PIECE_BYTES_MIN = 64 << 10     # less free space than this is not worth taking
+FILL_BYTES = 4 << 20           # written at a time, where space cannot be allocated
 WAITS_MAX = 20                 # of a table's writer, while the tables that the last step replaced are closed
 REPLACED = (".sst", ".log")    # such files may become spare ones
 NO_SPACE = (ENOSPC, EDQUOT, EFBIG)
+# NFS, CIFS, SMB2, Ceph, 9P and FUSE, as statfs names them.
+REMOTE = (0x6969, 0xFF534D42, 0xFE534D42, 0x00C36400, 0x01021997, 0x65735546)
 
 changing = threading.RLock()   # held while any reserve of this process changes its length
 
@@ -40,18 +55,20 @@ class Reserve:
 
     def __init__(self, directory):
         self.path, self.spares = os.path.join(directory, FILE), Spares(directory)
+        self.filled_bytes = 0              # the length that the file had when we last wrote into it
 
     @property
     def held_bytes(self):
         return self.file_bytes() + self.spares.held_bytes()
 
     def file_bytes(self):
-        """A copy of the file may be sparse, and then holds less than its length."""
+        """A copy of the file may be sparse, and then holds less than its length. What we have written counts
+        in any case, since a file server may report its blocks only seconds later."""
         try:
             about = os.stat(self.path)
         except FileNotFoundError:
             return 0
-        return min(about.st_size, about.st_blocks * 512)
+        return min(about.st_size, max(about.st_blocks * 512, self.filled_bytes))
 
     def grow_to(self, size):
         """Take free space until the reserve has this size, or else all that there is. Return whether it has
@@ -70,9 +87,32 @@ class Reserve:
                 return False
             try:
                 held = self.file_bytes()
-                return extend(file, held, held + lacking)
+                return self.extend(file, held, held + lacking)
             finally:
                 file.close()
+
+    def extend(self, File file, held, size):
+        """Take the space of the file from `held` up to `size`, in smaller pieces when the disk has less."""
+        piece = size - held
+        while held < size:
+            try:
+                file.truncate(held)        # this also frees what a failed attempt has allocated
+                if not allocate(file, held, piece):
+                    piece = min(piece, FILL_BYTES)
+                    file.append(os.urandom(piece))         # a file server may compress zeros away
+                    file.sync()                            # only now does it say whether it has room
+                    self.filled_bytes = held + piece
+            except OSError as error:
+                if error.errno not in NO_SPACE:
+                    raise
+                piece //= 2
+                if piece < PIECE_BYTES_MIN:
+                    file.truncate(held)
+                    return False
+            else:
+                held += piece
+                piece = min(piece, size - held)
+        return True
 
     def take_inodes(self):
         """Return whether it has all its inodes now."""
@@ -128,25 +168,16 @@ class Reserve:
                         raise
 
 
-cdef bint extend(File file, uint64_t held, uint64_t size) except -1:
-    """Allocate the file from `held` up to `size`, in smaller pieces when the disk has less."""
-    cdef uint64_t piece = size - held
-    while held < size:
-        try:
-            with nogil:
-                file.cut(held)             # this also frees what a failed attempt has allocated
-                file.reserve(held, piece)
-                file.cut(held + piece)
-        except OSError as error:
-            if error.errno not in NO_SPACE:
-                raise
-            piece //= 2
-            if piece < <uint64_t>PIECE_BYTES_MIN:
-                file.cut(held)
+cdef bint allocate(File file, long offset, long count) except -1:
+    """Extend the file by allocated blocks. Return False if its file system cannot, as that of NFS 3.
+
+    posix_fallocate would then write zeros, with one call for each block."""
+    with nogil:
+        while syscall(SYS_fallocate, <long>file.fd, <long>0, offset, count) != 0:
+            if errno == EOPNOTSUPP or errno == ENOSYS:
                 return False
-        else:
-            held += piece
-            piece = min(piece, size - held)
+            if errno != EINTR:
+                file.fail(errno)
     return True
 
 
@@ -187,23 +218,109 @@ cdef class DrawingFile(GaugedFile):
                     raise
 
 
+cdef class RemoteFile(DrawingFile):
+    """A file on a file server. The kernel caches its writes without asking whether there is room for them.
+
+    A later call then fails in place of the write that was lost. If that call is another write, repeating it
+    leaves a hole in the file, and NFS lets the next sync succeed. So a write that fails while others are
+    cached is not repeated, and makes all later syncs fail. When room is short, each write is synced by
+    itself. Its error is then its own, and it can draw on the reserve."""
+
+    cdef object lock               # held by each write, so that no sync misses its error or takes it
+    cdef bint has_cached_writes
+    cdef int loss                  # the errno of a call that may have lost cached writes
+
+    def __cinit__(self):
+        self.lock = threading.Lock()
+
+    cdef int64_t write_some(self, const char* source, size_t count, int64_t offset) except -1 nogil:
+        with gil:
+            with self.lock:
+                if self.disk.is_roomy and not self.disk.kept_bytes:
+                    return self.write_cached(source, count, offset)
+                self.store_cached_writes()
+                return self.write_synced(source, count, offset)
+
+    cdef int sync_now(self) except -1 nogil:
+        if self.has_cached_writes:
+            GaugedFile.sync_now(self)      # without the lock, so that the log can be written meanwhile
+        with gil:
+            with self.lock:
+                if self.loss:
+                    raise OSError(self.loss, os.strerror(self.loss), self.path)
+                if not self.has_cached_writes:
+                    with nogil:
+                        GaugedFile.sync_now(self)
+        return 0
+
+    cdef int64_t write_cached(self, const char* source, size_t count, int64_t offset) except -1:
+        self.has_cached_writes = True
+        try:
+            with nogil:
+                return File.write_some(self, source, count, offset)
+        except OSError as error:
+            self.loss = error.errno
+            raise
+
+    cdef int store_cached_writes(self) except -1:
+        if self.has_cached_writes:
+            try:
+                with nogil:
+                    File.sync_now(self)
+            except OSError as error:
+                self.loss = error.errno
+            self.has_cached_writes = False
+        return 0
+
+    cdef int64_t write_synced(self, const char* source, size_t count, int64_t offset) except -1:
+        cdef int64_t put
+        length = self.size
+        while True:
+            put = write_and_sync(self.fd, source, count, offset)
+            if put >= 0:
+                return put
+            self.truncate(length)
+            if -put != EINTR and not (-put in (ENOSPC, EDQUOT) and self.disk.draw(self.path)):
+                self.fail(<int>-put)
+
+
+cdef int64_t write_and_sync(int fd, const char* source, size_t count, int64_t offset) noexcept:
+    """Return how many bytes were stored, or the negated errno."""
+    cdef ssize_t put
+    with nogil:
+        put = write(fd, source, count) if offset == AT_END else pwrite(fd, source, count, offset)
+        if put < 0 or fdatasync(fd) != 0:
+            put = -errno
+    return put
+
+
+cdef bint is_remote(int fd) except -1:
+    cdef statfs about
+    cdef int result
+    with nogil:
+        result = fstatfs(fd, &about)
+    return result == 0 and about.f_type & 0xFFFFFFFFUL in REMOTE
+
+
 cdef class ReserveDisk(Disk):
     """The real disk, with the `reserve` of a directory. `drawn_bytes` counts what tables have taken of it.
     The calls of its files show on its `gauge`.
 
     The owner may set `plan_log_step`, which then answers for `log_step`, and `pause`, which lets a table's
-    writer wait a moment for room. Replaced files refill the reserve up to `kept_bytes`."""
+    writer wait a moment for room. Replaced files refill the reserve up to `kept_bytes`. While the owner says
+    that the disk `is_roomy`, writes to a file server do not wait for it."""
 
     cdef readonly object reserve
     cdef readonly DiskGauge gauge
     cdef public object plan_log_step, pause
     cdef public uint64_t drawn_bytes, kept_bytes
+    cdef public bint is_roomy
 
     def __init__(self, directory):
         self.reserve, self.gauge = Reserve(directory), DiskGauge()
 
     cdef File make_file(self, str path, int fd):
-        cdef DrawingFile file = DrawingFile.__new__(DrawingFile)
+        cdef DrawingFile file = RemoteFile() if is_remote(fd) else DrawingFile.__new__(DrawingFile)
         file.path, file.fd, file.disk = path, fd, self
         file.watch(self.gauge)
         if path.endswith(REPLACED):

@@ -8,9 +8,11 @@ import subprocess
 import pytest
 
 XFS_MEGABYTES_MIN = 300
-PACKAGES = {"ext4": "e2fsprogs", "xfs": "xfsprogs", "btrfs": "btrfs-progs"}
+EXT3_MEGABYTES_MIN = 8                     # it has no fallocate, so its padding must be written
+PACKAGES = {"ext3": "e2fsprogs", "ext4": "e2fsprogs", "xfs": "xfsprogs", "btrfs": "btrfs-progs"}
 # As on a large disk: blocks of 4 KB, and 5% of them for root alone.
-FORMAT_OPTIONS = {"ext4": ("-b", "4096", "-m", "5", "-J", "size=4"), "xfs": (), "btrfs": ()}
+EXT_OPTIONS = ("-b", "4096", "-m", "5", "-J", "size=4")
+FORMAT_OPTIONS = {"ext3": EXT_OPTIONS, "ext4": EXT_OPTIONS, "xfs": (), "btrfs": ()}
 
 
 @contextlib.contextmanager
@@ -40,7 +42,7 @@ def format_image(path, kind, megabytes, options):
     if program is None:
         pytest.skip(f"mkfs.{kind} is not installed (apt-get install {PACKAGES[kind]})")
     path.touch()
-    os.truncate(path, (XFS_MEGABYTES_MIN + 2 * megabytes) << 20)
+    os.truncate(path, ((EXT3_MEGABYTES_MIN if kind == "ext3" else XFS_MEGABYTES_MIN) + 2 * megabytes) << 20)
     subprocess.run([program, "-q", *FORMAT_OPTIONS[kind], *options, path], check=True)
 
 

@@ -1,6 +1,7 @@
 """Whatever a file system lacks, and whoever runs the node: all keys can be deleted, and writes resume.
 
 What statvfs shows differs from what can be allocated: for root on ext4, under a quota, and without inodes.
+ext3 has no fallocate, like NFS 3.
 """
 
 import contextlib
@@ -35,7 +36,8 @@ def as_user(user):
 
 def take_blocks(folder):
     """Allocate all that the file system gives to the folder's owner."""
-    with open(folder / "ballast", "ab", buffering=0) as file, as_user(folder.stat().st_uid):
+    (folder / "ballast").touch()           # without fallocate, glibc refuses a file that is open to append
+    with open(folder / "ballast", "r+b", buffering=0) as file, as_user(folder.stat().st_uid):
         for size in (1 << 24, 1 << 20, 1 << 16, 1 << 12):
             with contextlib.suppress(OSError):
                 while True:
@@ -91,7 +93,7 @@ def make_full(node, lack):
 
 
 @pytest.mark.parametrize("kind, user, lack", [
-    ("ext4", 0, take_blocks), ("ext4", 0, take_inodes), ("tmpfs", 0, take_quota),
+    ("ext4", 0, take_blocks), ("ext4", 0, take_inodes), ("tmpfs", 0, take_quota), ("ext3", 0, take_blocks),
     pytest.param("xfs", 0, take_blocks, marks=pytest.mark.long),
     pytest.param("ext4", NOBODY, take_blocks, marks=pytest.mark.long),
     pytest.param("xfs", NOBODY, take_blocks, marks=pytest.mark.long)])

@@ -51,6 +51,7 @@ GARBAGE_SHARE = 0.02           # makes a table worth a rewrite
 LAST_GARBAGE_SHARE = 0.001     # the same when the allowance is nearly used up
 SHRINK_BYTES_MAX = 64 << 20    # in one turn of the loop
 LOOK_S, FULL_LOOK_S = 1.0, 0.1
+REST_S_MAX = 2.0               # after a slow look at a full disk
 PAUSE_S = 0.05                 # of a step that has found no room
 RECLAIM_AGAIN_S = 10.0         # without a delete: keys expire, repair lets garbage go, a backup ends
 RECLAIM_REST = 10              # times as long as the last attempt took
@@ -159,6 +160,7 @@ class DiskSpace:
     def log_step(self, least: int, most: int) -> int:
         """Return by how many bytes the log may grow now, and make room for them. Raises OSError."""
         small, wanted = min(least + STEP_BYTES, most), self.wanted_bytes()
+        self.note_room(wanted + most)
         if not self.store.is_full:
             self.on_growth()
             for step in (most, small):
@@ -179,6 +181,10 @@ class DiskSpace:
         Freeing blocks may take the loop milliseconds. If the room is missing, the log draws on the reserve.
         """
         return not (self.has_quota or self.bound_bytes) and self.free_bytes() >= count
+
+    def note_room(self, count: int) -> None:
+        """Tell the disk whether so many bytes fit beside a compaction, which may take half of the room."""
+        self.disk.is_roomy = not self.has_quota and self.free_bytes() >= 2 * count
 
     def measure_room(self) -> Callable[[Any, Sequence[Any]], bool]:
         """Return the test of whether a compaction has room beside those under way. It may use half of the
@@ -328,8 +334,11 @@ class DiskSpace:
 
     async def watch_forever(self) -> None:
         while not self.background.stopping:
+            began_s = self.loop.time()
             try:
                 self.look()
+                if self.store.is_full:     # without fallocate, a look writes all the space that it finds
+                    await asyncio.sleep(min(REST_S_MAX, RECLAIM_REST * (self.loop.time() - began_s)))
             except OSError as error:
                 log.warning("cannot keep %s: %s", self.reserve.path, error)
                 await asyncio.sleep(RECLAIM_AGAIN_S)
@@ -338,6 +347,7 @@ class DiskSpace:
     def look(self) -> None:
         is_quiet, self.position = self.position == self.engine.written_position, self.engine.written_position
         was_full = self.store.is_full
+        self.note_room(self.wanted_bytes())
         self.engine.take_loads()           # nobody waits for these now, and they keep old tables open
         self.reserve.trim_spares(max(self.disk.kept_bytes, self.wanted_bytes()))
         if self.disk.kept_bytes and not was_full:          # a step has drawn on the reserve

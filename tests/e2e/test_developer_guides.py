@@ -1,12 +1,14 @@
 """The pages for application developers, followed on the cluster that `make cluster` starts.
 
 Each test runs all command lines of the page that it is named after. The programs on these pages are run by
-applications/test_page.py, test_chosen_levels.py and test_client_helper.py, except Celery's, which runs here.
+applications/test_page.py, test_chosen_levels.py and test_client_helper.py, except those that fail over,
+which run here.
 """
 
 import contextlib
 import os
 import re
+import runpy
 import shlex
 import signal
 import subprocess
@@ -16,6 +18,7 @@ from unittest.mock import patch
 
 import pytest
 import redis
+import rq
 
 from resp_kv.config import config
 from tests.e2e.certificates import needs_openssl
@@ -29,6 +32,19 @@ from tests.e2e.test_console import Page
 from tests.e2e.tools.site import run
 
 pytestmark = pytest.mark.slow
+# For each line of its input, it prints whether each of Django's caches works.
+USE_CACHES = """
+import sys, redis
+from django.core.cache import caches
+for line in sys.stdin:
+    try:
+        for cache in caches.all():
+            cache.set("line", line)
+            print(cache.get("line") == line, end=" ")
+        print()
+    except (redis.ConnectionError, redis.TimeoutError) as error:
+        print(repr(error))
+"""
 
 
 @pytest.fixture(scope="module")
@@ -130,13 +146,17 @@ def test_start(guide, local):
 
 
 def test_clients(guide, local):
-    """Celery runs a task, and another one when the node that the Sentinels have named is dead."""
+    """Celery, RQ and Django work, and go on when the node that the Sentinels have named is dead."""
     assert guide.run("redis-cli -c") == "OK\n"
-    with celery_worker(guide, found(guide, r"(?s)# shop.py\n(.*?)```")):
-        assert send_task(guide) == "3\n"
+    Path("settings.py").write_text(found(guide, r"(?s)# settings.py\n(.*?)```"))
+    queue = eval(found(guide, r"`(Queue\(.*?)`"), runpy.run_path("settings.py") | {"Queue": rq.Queue})
+    with (celery_worker(guide, found(guide, r"(?s)# shop.py\n(.*?)```")), django_caches() as do_caches_work,
+          worker(found(guide, r"    rq (.*)"), "rq.cli", "Listening on")):
+        assert send_task(guide) == "3\n" and do_caches_work() and run_job(queue) == 1024
         _, port = guide.run("GET-MASTER-ADDR-BY-NAME").split()
         with killed(guide, local, int(port) - local.port + 1):
             assert send_task(guide) == "3\n"
+            assert eventually(do_caches_work) and run_job(queue) == 1024
 
 
 @needs_openssl
@@ -153,18 +173,42 @@ def test_celery_on_the_production_cluster(tmp_path, monkeypatch):
             assert send_task(guide) == "3\n"
 
 
-@contextlib.contextmanager
 def celery_worker(guide, program):
     Path("shop.py").write_text(program)
-    command = [sys.executable, "-m", *shlex.split(found(guide, r"    (celery .*)")), "--concurrency", "1"]
-    with subprocess.Popen(command, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          start_new_session=True) as worker:
+    return worker(found(guide, r"    celery (.*)") + " --concurrency 1", "celery", " ready.")
+
+
+@contextlib.contextmanager
+def worker(arguments, module, ready):
+    with subprocess.Popen([sys.executable, "-u", "-m", module, *shlex.split(arguments)], text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True) as process:
         try:
-            until(worker, " ready.")
+            until(process, ready)
             yield
         finally:
-            os.killpg(worker.pid, signal.SIGKILL)
-            print(worker.stdout.read())
+            os.killpg(process.pid, signal.SIGKILL)
+            print(process.stdout.read())
+
+
+@contextlib.contextmanager
+def django_caches():
+    """Yield a function that uses both caches, always in the same process, and returns whether they work."""
+    def do_caches_work():
+        print(os.urandom(8).hex(), file=django.stdin, flush=True)
+        return django.stdout.readline() == "True True \n"
+
+    with subprocess.Popen([sys.executable, "-u", "-c", USE_CACHES], text=True, stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE,
+                          env=os.environ | {"DJANGO_SETTINGS_MODULE": "settings"}) as django:
+        yield do_caches_work
+
+
+def run_job(queue):
+    def enqueue():
+        with contextlib.suppress(redis.ConnectionError, redis.TimeoutError):
+            return queue.enqueue(pow, 2, 10)
+
+    return eventually(eventually(enqueue).return_value)
 
 
 def send_task(guide):

@@ -15,6 +15,7 @@ from tests.e2e.two_servers import free_port
 
 ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs/clients.md").read_text(encoding="utf-8").partition("\n## Other frameworks")[2]
+PAGE = PAGE.partition("\n## Failover with Sentinel")[0]        # test_developer_guides.py runs the rest
 BLOCKS = [(section.partition("\n")[0], code) for section in PAGE.split("\n### ")
           for code in re.findall(r"```python\n(.*?)```", section, re.DOTALL)]
 [BULLMQ] = re.findall(r"```js\n(.*?)```", PAGE, re.DOTALL)

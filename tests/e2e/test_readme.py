@@ -17,10 +17,10 @@ ABOUT_THE_MACHINE = ("status", "doctor")           # they may find its disk full
 # The pages that have programs: how many, and the tests that run them.
 PROGRAMS = {
     "cache.md": 1,             # eviction/test_one_node.py
-    "clients.md": 6,           # applications/test_page.py and test_developer_guides.py
+    "clients.md": 7,           # applications/test_page.py and test_developer_guides.py
     "levels.md": 2,            # test_chosen_levels.py
     "production.md": 1,        # test_guides.py
-    "versions.md": 3,          # test_client_helper.py
+    "versions.md": 5,          # test_client_helper.py
 }
 
 

@@ -181,7 +181,8 @@ def celery_worker(guide, program):
 @contextlib.contextmanager
 def worker(arguments, module, ready):
     with subprocess.Popen([sys.executable, "-u", "-m", module, *shlex.split(arguments)], text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True) as process:
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          start_new_session=True) as process:
         try:
             until(process, ready)
             yield

@@ -9,7 +9,7 @@ only if `document.cluster_version` has reached that. A node reads everything up 
 because the members learn of a new document one after the other.
 
 A release speaks its own version and that of the release before, so a running node never has a document below
-OLDEST. Older folders are raised before they are opened (resp_kv/shell/cluster/roll_call.py), and what they
+OLDEST. Older folders are raised before they are opened (resp_kv/shell/migration/roll_call.py), and what they
 store stays readable for good. Decision 0048 has the reasons.
 """
 

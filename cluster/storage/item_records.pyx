@@ -17,7 +17,7 @@
 
 The top bit keeps these records out of all walks over keys. The head holds the prefix, and `id` is never used
 twice, so DEL, SET and expiry write only the head. No record is older than the birth of its head, and all have
-the actor 0, which tells them from those of the earlier format (shell/storage/item_migration.py).
+the actor 0, which tells them from those of the earlier format (shell/migration/items.py).
 
 RENAME leaves the records under the old name and writes `owner`, which the compaction filter follows
 (shell/storage/dead_items.pyx). Later records have MOVED_ACTOR, for a flush, which cannot look `owner` up.

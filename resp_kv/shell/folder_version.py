@@ -35,7 +35,7 @@ def too_new(directory: str) -> str:
 
 
 def is_older(directory: str | os.PathLike[str]) -> bool:
-    """Return whether this is a member's folder that has to be raised first (cluster/roll_call.py)."""
+    """Return whether this is a member's folder that has to be raised first (migration/roll_call.py)."""
     return has_topology(directory) and document_version(directory) < cluster_version.OLDEST
 
 

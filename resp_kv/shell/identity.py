@@ -19,9 +19,9 @@ import os
 import secrets
 
 from cluster.placement.databases import SPREAD
-from cluster.placement.format_1 import implied_disk
 from cluster.versions.hlc import actor_of
 from resp_kv.shell.durable_file import NO_SPACE, replace_file
+from resp_kv.shell.migration.raising import implied_disk
 
 FILE, FORMAT = "node.json", 2
 

@@ -51,6 +51,7 @@ from resp_kv.shell.library_file import LibraryFile
 from resp_kv.shell.lone_time import LoneTime
 from resp_kv.shell.member_folder import refuse_member
 from resp_kv.shell.memory import make_threads_frugal, settle_memory
+from resp_kv.shell.migration.items import migrate_items
 from resp_kv.shell.periodic import until_next
 from resp_kv.shell.preflight import CannotStart, bind_to_path, bound, cannot_listen
 from resp_kv.shell.reached_time import ReachedTime
@@ -71,7 +72,6 @@ from resp_kv.shell.storage.disk_health import DiskHealth
 from resp_kv.shell.storage.disk_space import DiskSpace, total_bytes
 from resp_kv.shell.storage.field_purger import FieldPurger
 from resp_kv.shell.storage.footer import mend_footer
-from resp_kv.shell.storage.item_migration import migrate_items
 from resp_kv.shell.storage.keeping_disk import KeepingDisk
 from resp_kv.shell.storage.last_flush import flush_memtables, sync_all
 from resp_kv.shell.storage.old_dump import OldDumps
@@ -210,7 +210,7 @@ class Server:
 
     async def meet_cluster_version(self):
         """Before anything in the folder changes, since the older release may have to start on it again."""
-        from resp_kv.shell.cluster import roll_call  # it takes memory
+        from resp_kv.shell.migration import roll_call  # it takes memory
 
         if is_older(self.directory):
             await roll_call.raise_with_others(self.config, self.tls)

@@ -55,7 +55,7 @@ def test_each_directive_is_obeyed_or_said_to_be_accepted():
     assert ignored == []
 
 
-CLUSTER_MODULES = ("shell/cluster/", "shell/shipping/", "member/", "routing/")
+CLUSTER_MODULES = ("shell/cluster/", "shell/migration/", "shell/shipping/", "member/", "routing/")
 NO_READERS = ("cli/", "config/contradictions.py", "config/directives.py", "config/founding.py",
               "config/needs.py")
 # Modules of a single node that name a directive of clusters, and why it still has no effect there.

@@ -10,7 +10,7 @@ from cluster.timing import timers
 from tests.tidy.test_arrows import ROOT
 
 FOLDERS = ("cluster", "resp_kv/routing", "resp_kv/member", "resp_kv/messages", "resp_kv/sentinel",
-           "resp_kv/shell/cluster", "resp_kv/shell/rollback")
+           "resp_kv/shell/cluster", "resp_kv/shell/migration", "resp_kv/shell/rollback")
 ASSIGNMENT = re.compile(r"^(?:cdef \w+ |    )?([A-Z][A-Z_, ]*) = \d", re.MULTILINE)
 TIME = re.compile(r"(?<!PER)_(MS|S)(_|$)")
 RHYTHM = re.compile(r"(^|_)(LOOK|POLL|WATCH|TICK|PERIOD|EVERY|REVIEW|PAUSE|REST)_")

@@ -21,8 +21,8 @@ from typing import Any
 
 from resp_kv.shell import new_cluster
 from resp_kv.shell.cluster.handshake import Identity
-from resp_kv.shell.cluster.roll_call import ANSWER_S, check_seeds
 from resp_kv.shell.durable_file import read_file, replace_file
+from resp_kv.shell.migration.roll_call import ANSWER_S, check_seeds
 from resp_kv.shell.preflight import CannotStart
 from resp_kv.shell.storage.own_files import CONFLICT_FILE
 

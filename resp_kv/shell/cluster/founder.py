@@ -15,8 +15,9 @@ from cluster.storage.shared import Shared
 from engine.errors import EngineError
 from resp_kv.errors import CommandError
 from resp_kv.shell.lone_time import stored_setting
+from resp_kv.shell.migration.leaves import MemberConversion
 from resp_kv.shell.preflight import CannotStart
-from resp_kv.shell.storage.conversion import Conversion, mark_converted, needs_conversion
+from resp_kv.shell.storage.conversion import mark_converted, needs_conversion
 from resp_kv.shell.storage.conversion_check import check_conversion
 from resp_kv.shell.storage.part_check import check_parts
 from resp_kv.shell.storage.relocation import Relocation, new_plan, unfinished_plan
@@ -44,8 +45,8 @@ class Founder:
             if document is None:
                 check_parts(self.store, founding.settings.partitions)
             self.plan = new_plan(numbers, numbers)
-            Conversion(server.engine, [Keyspace(shared, number) for number in numbers], was_member=True,
-                       is_alone=document is not None and len(document.present) == 1).run()
+            MemberConversion(server.engine, [Keyspace(shared, number) for number in numbers],
+                             is_alone=document is not None and len(document.present) == 1).run()
         else:
             self.plan = new_plan(numbers, founding.settings.databases)
         self.check()

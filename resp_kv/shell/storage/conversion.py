@@ -1,11 +1,10 @@
-"""Gives a member's large collections today's records (cluster/items/layout.pyx), before it serves.
+"""Gives the large collections of a node that was alone a member's records (cluster/items/layout.pyx).
 
-There are two other forms. A node that was alone has its items where no other node would look for them
-(cluster/storage/item_records.pyx). A member of an earlier release has leaves (cluster/items/leaves.py).
+Until then its items lie where no other node would look for them (cluster/storage/item_records.pyx).
 
 Items keep their dots, so replicas that convert the same data get the same records, and doing it twice changes
 nothing. ITEMS_FORMAT_KEY is written last. So a crash at any point only makes the next start begin again.
-The indexes are made when a collection is first used, and compaction drops the leaves.
+The indexes are made when a collection is first used, and compaction drops the former records.
 
 A single node cannot read the result, so there is no way back. Its conversion therefore waits until the
 founders have agreed, and the first write marks the store as a member's. A refused node stays as it was.
@@ -18,15 +17,10 @@ from itertools import islice
 from typing import Any
 
 from cluster.items.layout import prefix_of, put_version, stored_at
-from cluster.items.leaves import versions_of_items, versions_of_leaf
-from cluster.items.listing import Listing
-from cluster.items.replica import merge_items
-from cluster.placement.keys import DATABASE_AT, head_key, named_in, stored_key
+from cluster.placement.keys import DATABASE_AT, named_in, stored_key
 from cluster.repair.origin import mark_as_member
 from cluster.storage.residents import location_of
 from cluster.versions.head import decode_head, head_record
-from cluster.versions.joining import without_items
-from cluster.versions.state import from_record
 from engine.entries.record import DELETE, PUT, Record
 from resp_kv.shell.storage.conversion_walks import LargeHeads
 
@@ -36,7 +30,6 @@ ITEMS_PER_PORTION = 1000
 FIRST_ITEM, END_OF_ITEMS, END_OF_SLOTS = b"\x80", b"\xc0", b"\x40"
 ITEMS_FORMAT_KEY = b"\xc0items"    # exists once no collection of another form is left
 SWAP_AREA = b"\xd0", b"\xe0"       # where an earlier release kept working copies
-CLOCK_ENTRIES_MAX = 1 << 20
 REPORT_EVERY_S = 5.0
 
 
@@ -63,13 +56,10 @@ def walked(store: Any, walk: Any) -> Any:
 
 
 class Conversion:
-    """Converts the `keyspaces` of an engine. Leaves are looked for only if the node `was_member`. If it
-    `is_alone` in its cluster, leaves without a head are dead, since no head can be on its way."""
+    """Converts the `keyspaces` of an engine."""
 
-    def __init__(self, engine: Any, keyspaces: list[Any], *, was_member: bool,
-                 is_alone: bool = False) -> None:
+    def __init__(self, engine: Any, keyspaces: list[Any]) -> None:
         self.engine, self.keyspaces, self.store = engine, keyspaces, keyspaces[0].shared.store
-        self.was_member, self.is_alone = was_member, is_alone
         self.collections = self.items = 0
         self.reported_s = time.monotonic()
 
@@ -80,11 +70,12 @@ class Conversion:
 
     def steps(self) -> Iterator[None]:
         """Yield after each portion has been committed, so that the caller can have it flushed."""
-        has_own_items, self.reported_s = needs_conversion(self.engine), time.monotonic()
-        if not has_own_items and not (self.was_member and self.engine.get(ITEMS_FORMAT_KEY) is None):
+        sources = self.sources()
+        if not sources:
             return
+        self.reported_s = time.monotonic()
         mark_as_member(self.store)
-        for source in [self.from_leaves()] * self.was_member + [self.from_single_node()] * has_own_items:
+        for source in sources:
             for _ in source:
                 self.store.commit()
                 self.report_progress()
@@ -97,51 +88,13 @@ class Conversion:
         if self.collections:
             log.info("%d large collections with %d items were converted", self.collections, self.items)
 
+    def sources(self) -> list[Iterator[None]]:
+        return [self.from_single_node()] if needs_conversion(self.engine) else []
+
     def report_progress(self) -> None:
         if time.monotonic() - self.reported_s >= REPORT_EVERY_S:
             self.reported_s = time.monotonic()
             log.info("converted so far: %d items of %d large collections", self.items, self.collections)
-
-    # -- a member of an earlier release -------------------------------------------------------
-
-    def from_leaves(self) -> Iterator[None]:
-        start, stored, is_wanted = b"", None, True
-        while start is not None:
-            found = walked(self.store, Listing(start, END_OF_SLOTS, leaves=True))
-            for leaf in found.versions:
-                if head_key(leaf.key) != stored:
-                    stored = head_key(leaf.key)
-                    is_wanted = self.convert_head(stored) or not self.is_alone
-                if is_wanted:
-                    self.merge_in(versions_of_leaf(leaf.key, from_record(*leaf.fields)))
-                    yield
-            start = found.stopped_at
-            yield
-
-    def convert_head(self, stored: bytes) -> bool:
-        """Make records of the items that another side has left in a head. Return whether it is large."""
-        if not self.collections:
-            log.info("converting the large collections of an earlier release; clients are served afterwards")
-        self.collections += 1
-        version = self.store.fetch_version(stored)
-        head = None if version is None else from_record(*version.fields).head
-        if head is None or not head.spread:
-            return False
-        if head.parts.get(head.tag):
-            self.merge_in(versions_of_items(prefix_of(stored, head), head.parts[head.tag]))
-            self.put_head(stored, without_items(head), version.annotation + 1)
-        return True
-
-    def merge_in(self, versions: list[Any]) -> None:
-        """An item may be in a leaf of each level. The engine itself keeps the later of two blind versions."""
-        for version in versions:
-            there = self.store.fetch_version(stored_at(version.key)) if version.actor & 1 else None
-            if there is not None:
-                version = merge_items(there.under(version.key), version, CLOCK_ENTRIES_MAX)
-            is_merged = there is not None and version.actor & 1
-            self.put_item(version, there.annotation + 1 if is_merged else version.annotation)
-
-    # -- a node that was alone ----------------------------------------------------------------
 
     def from_single_node(self) -> Iterator[None]:
         keyspaces, start = {keyspace.database: keyspace for keyspace in self.keyspaces}, b""

@@ -84,8 +84,7 @@ class Relocation:
 
     def __init__(self, engine: Any, shared: Any, identity: Any, plan: Plan) -> None:
         self.engine, self.store, self.identity, self.plan = engine, shared.store, identity, plan
-        self.conversion = Conversion(engine, [Keyspace(shared, number) for number in plan.new],
-                                     was_member=False)
+        self.conversion = Conversion(engine, [Keyspace(shared, number) for number in plan.new])
         self.reported_s = time.monotonic()
 
     def steps(self) -> Iterator[None]:

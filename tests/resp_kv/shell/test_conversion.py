@@ -8,6 +8,7 @@ import pytest
 from cluster.versions.head import EVERYBODY, head_record
 from cluster.versions.state import from_record
 from cluster.versions.version import Version
+from resp_kv.shell.migration.leaves import MemberConversion
 from resp_kv.shell.storage import conversion
 from resp_kv.shell.storage.conversion import ITEMS_FORMAT_KEY, Conversion, needs_conversion
 from tests.e2e.released.test_released_data import unpack
@@ -21,7 +22,7 @@ READS = ("HMGET h 0 498 newest", "HLEN h", "ZRANGE z 0 -1 WITHSCORES", "PEXPIRET
 
 
 def steps_of(rig, was_member):
-    return Conversion(rig.engine, rig.node.keyspaces, was_member=was_member).steps()
+    return (MemberConversion if was_member else Conversion)(rig.engine, rig.node.keyspaces).steps()
 
 
 def converted(source, folder, was_member, stop_after=None):
@@ -70,7 +71,7 @@ def single(tmp_path, monkeypatch):
 def test_a_cluster_shows_what_a_node_has_collected_alone(single, nodes):
     folder, replies = single
     rig = Rig(folder)
-    Conversion(rig.engine, rig.node.keyspaces, was_member=False).run()
+    Conversion(rig.engine, rig.node.keyspaces).run()
     for record in rig.engine.scan(b"", b"\xc0"):
         for node in nodes:
             node.engine.put_record(record)
@@ -100,7 +101,7 @@ def test_pops_that_a_replica_has_missed_count_although_it_compacts_after_its_upg
     """A leaf that pops have emptied names no item, so the replica needs its own version of that leaf."""
     unpack("4d75ed3", "three-nodes", tmp_path / "released")
     rig = Rig(tmp_path / "released/node0/data")
-    Conversion(rig.engine, rig.node.keyspaces, was_member=True).run()
+    MemberConversion(rig.engine, rig.node.keyspaces).run()
     records = [*rig.engine.scan(b"", b"\xc0"), *rig.engine.scan(ITEMS_FORMAT_KEY, ITEMS_FORMAT_KEY + b"\0")]
     rig.close()
     converted_hlc, key = records[-1].hlc, items_start(b"large:list") + bytes(2)

@@ -6,7 +6,7 @@ import pytest
 
 from cluster.placement.databases import SPREAD, numbers_of
 from cluster.placement.document import DocumentError, from_json
-from cluster.placement.format_1 import converted
+from resp_kv.shell.migration.raising import converted
 
 SWAPPED = (1, 0, *SPREAD[2:])
 

@@ -21,6 +21,7 @@ from cluster.placement.keys import named_in
 from cluster.storage.keyspace import Keyspace, write_large
 from cluster.storage.residents import FORMAT_KEY, location_of
 from cluster.storage.shared import Shared
+from cluster.storage.zones import ITEMS
 from cluster.versions.head import decode_head
 from cluster.versions.hlc import Clock
 from engine import Engine
@@ -28,7 +29,6 @@ from resp_kv.shell.storage.store import EngineStore
 
 log = logging.getLogger("resp_kv.server")
 
-FIRST_ITEM, END_OF_ITEMS = b"\x80", b"\xc0"
 LONG_NAME = b"\xfe\xd3\x1c\x8along-name\x96\x07\xe1"
 LONG_NAME_BYTES = len(LONG_NAME) + 32
 HEAD = b"\x02"
@@ -109,8 +109,8 @@ class Migration:
 
 def prefixes(engine: Engine) -> Iterator[bytes]:
     """Yield stored key and tag of each collection that has records, with one seek for each."""
-    start = FIRST_ITEM
-    while (record := next(iter(engine.scan(start, END_OF_ITEMS)), None)) is not None:
+    start, end = ITEMS
+    while (record := next(iter(engine.scan(start, end)), None)) is not None:
         prefix = record.key[:6 + int.from_bytes(record.key[4:6], "big") + 1]
         yield prefix
         start = behind(prefix)

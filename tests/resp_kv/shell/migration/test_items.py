@@ -9,7 +9,7 @@ from cluster.storage import residents
 from cluster.storage.item_records import items_prefix
 from cluster.versions.head import create_alone, expire_alone, head_record, spread_alone
 from engine.entries.record import Record
-from resp_kv.shell.storage.item_migration import LONG_NAME, Migration, migrate_items
+from resp_kv.shell.migration.items import LONG_NAME, Migration, migrate_items
 from tests.resp_kv.paged import PagedNode
 from tests.resp_kv.rig import START_MS
 
@@ -56,7 +56,7 @@ def test_a_crash_after_any_step_loses_nothing(tmp_path, monkeypatch):
 
 
 def test_progress_is_logged_and_a_second_start_does_nothing(tmp_path, monkeypatch, caplog):
-    monkeypatch.setattr("resp_kv.shell.storage.item_migration.REPORT_EVERY_S", 0)
+    monkeypatch.setattr("resp_kv.shell.migration.items.REPORT_EVERY_S", 0)
     caplog.set_level("INFO")
     node = earlier_node(tmp_path)
     migrate_items(node.rig.engine, 2)

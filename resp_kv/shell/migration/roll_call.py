@@ -3,7 +3,7 @@
 This release cannot speak such a version, and the older one must be able to start again. So the node changes
 nothing in its folder, and only greets the members and the seeds. The first line that applies decides:
 
-    a member runs at OLDEST or later     raise the folder (upgrade.py): the others have decided already
+    a member runs at OLDEST or later     raise the folder (raising.py): the others have decided already
     a member runs at an older version    refuse to start, even if it was named as absent
     all members wait here too            raise it, and tell them. `cluster-absent-members` are left out
 
@@ -34,11 +34,11 @@ from resp_kv import __version__
 from resp_kv.config.addresses import speaks_tls
 from resp_kv.shell import supervisor
 from resp_kv.shell.cluster.announcing import seeds_of
-from resp_kv.shell.cluster.early_link import EarlyLink
 from resp_kv.shell.cluster.handshake import TWO_WAYS, Identity, OlderCluster, Refusal
-from resp_kv.shell.cluster.upgrade import older_document, raise_folder
 from resp_kv.shell.host import is_loopback, written
 from resp_kv.shell.identity import Identity as StoredIdentity
+from resp_kv.shell.migration.early_link import EarlyLink
+from resp_kv.shell.migration.raising import older_document, raise_folder
 from resp_kv.shell.preflight import CannotStart, bound, ports
 
 log = logging.getLogger("resp_kv.cluster")

@@ -1,0 +1,1 @@
+"""Rewrites what earlier releases have stored, before the node serves (docs/internals/disk-format.md)."""

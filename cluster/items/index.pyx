@@ -15,7 +15,7 @@ Any other, and a missing root, make a scan count the items again (scan.pyx), und
 filter drops the records of earlier ids.
 
 Dead items stay under the prefix until repair lets them go, and the trees skip them (paging/dead_records.pyx).
-For the same purpose a stream has a second tree, of its loose items. A root before cluster version 4 lacks it.
+For the same purpose a stream has a second tree, of its loose items. A root may lack it (`read_loose`).
 
 `confirmed` is the time of the last head whose checksum the index has matched.
 """

@@ -36,8 +36,6 @@ as late; so it is given up (`doubt`), and the next rounds give another one.
     record := verified_hlc:u64 line_hlc:u64 refilling:u8 tenure:u32     under the key 0x4001 partition:u16
     refilling is 1, or 2 if only the latest writes may be missing (suspect.py)
     an empty one under 0x4001 0xFFFF: partitions without a record are refilling, too
-
-The first release wrote records without a tenure. Its partitions never moved, so their tenure is epoch 1.
 """
 
 from contextlib import suppress
@@ -46,7 +44,6 @@ from struct import Struct
 from cluster.errors import StoreError
 
 RECORD = Struct("<QQBI")
-RECORD_WITHOUT_TENURE = Struct("<QQB")
 PREFIX = b"\x40\x01"
 LOST = PREFIX + b"\xff\xff"
 SUSPECT = 2
@@ -66,7 +63,7 @@ class Watermarks:
         if partition in self.rows:
             return
         self.stamps[partition], text = self.store.fetch_stamped(key_of(partition))
-        row = (0, 0, self.lost, 0) if text is None else row_in(text)
+        row = (0, 0, self.lost, 0) if text is None else RECORD.unpack(text)
         self.set(partition, row[0], row[1], row[2], row[3])
 
     def verified(self, partition):
@@ -170,13 +167,6 @@ class Watermarks:
 def note_lost_disk(store, clock):
     """Every partition of this node is to be refilled. Sync the log before anybody is answered."""
     store.keep(LOST, clock.now_ms << 16, b"")
-
-
-def row_in(text):
-    """Return (verified_hlc, line_hlc, refilling, tenure) of a stored record."""
-    if len(text) == RECORD_WITHOUT_TENURE.size:
-        return *RECORD_WITHOUT_TENURE.unpack(text), 1
-    return RECORD.unpack(text)
 
 
 def key_of(partition):

@@ -52,6 +52,7 @@ from resp_kv.shell.lone_time import LoneTime
 from resp_kv.shell.member_folder import refuse_member
 from resp_kv.shell.memory import make_threads_frugal, settle_memory
 from resp_kv.shell.migration.items import migrate_items
+from resp_kv.shell.migration.own_records import migrate_own_records
 from resp_kv.shell.periodic import until_next
 from resp_kv.shell.preflight import CannotStart, bind_to_path, bound, cannot_listen
 from resp_kv.shell.reached_time import ReachedTime
@@ -259,6 +260,7 @@ class Server:
         self.identity = Identity(self.directory, databases_at_start(
             self.engine, self.directory, self.config.get("cluster-whole-databases"),
             self.config.get("cluster-partitions")))
+        store.damage.around(partial(migrate_own_records, store))
         store.damage.around(partial(migrate_items, self.engine, self.identity.actor))
         alone = not self.config.get("cluster-enabled")
         self.clock = UnixClock(int(time.time() * 1000), drift_ms_max=self.config.get("max-clock-drift"),

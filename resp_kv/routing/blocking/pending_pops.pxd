@@ -16,7 +16,7 @@ cdef class PendingPops:
     cdef public object pops
     cdef public long long size
     cdef public OwnPops own
-    cdef public PopLog log, earlier_log
+    cdef public PopLog log
     cdef public Announcer announcer
     cdef public Witness witness
 

@@ -62,7 +62,7 @@ from resp_kv.routing.blocking.messages import (
 from resp_kv.routing.blocking.own_pops import OwnPops
 from resp_kv.routing.blocking.plain_undo import PlainUndo
 from resp_kv.routing.blocking.pop_job import PopJob, ticket_of
-from resp_kv.routing.blocking.pop_log import EARLIER_PREFIX, PopLog, StoredPop
+from resp_kv.routing.blocking.pop_log import PopLog, StoredPop
 from resp_kv.routing.route import may_leave_receipt
 
 UNDOS_A_TICK = 500
@@ -96,7 +96,6 @@ class PendingPops:
         self.pops: OrderedDict[Ticket, PendingPop] = OrderedDict()       # the oldest first
         self.size = 0
         self.log = PopLog(self.env.store, self.env.clock)
-        self.earlier_log = PopLog(self.env.store, self.env.clock, EARLIER_PREFIX)
         self.announcer = Announcer(messenger, own.session)
         self.witness, self.reach = Witness(self.announcer), Reach(router.coordinator)
         messenger.handlers.update({
@@ -202,10 +201,10 @@ class PendingPops:
         self.announcer.send_held(ticket, undo.key, frame)
         self.hold(PendingPop(ticket, undo.key, undo, len(body) + OVERHEAD_BYTES, stored))
 
-    def recover(self, log: PopLog) -> None:
-        """Hold the pops that the last run has left in a log."""
-        while log.recovered:
-            stored, frame = log.recovered.popitem()
+    def recover(self) -> None:
+        """Hold the pops that the last run has left in the log."""
+        while self.log.recovered:
+            stored, frame = self.log.recovered.popitem()
             _, _, header, key, body = split_frame(frame)
             pop = self.pop_in(ticket_in(header), key, body, header)
             pop.stored = stored
@@ -371,10 +370,9 @@ class PendingPops:
     # -- time ---------------------------------------------------------------------------------
 
     def tick(self) -> None:
-        for log in self.log, self.earlier_log:
-            if self.roster.plans:
-                self.recover(log)
-            log.flush()
+        if self.roster.plans:
+            self.recover()
+        self.log.flush()
         self.announcer.note_plans()
         self.witness.tick()
         now_ms, undos = self.env.monotonic_ms, 0

@@ -10,7 +10,6 @@ cdef class StoredPop:
 cdef class PopLog:
     cdef public object store
     cdef public object clock
-    cdef public bytes prefix
     cdef public list stamps, free, removed
     cdef public dict recovered
     cpdef StoredPop add(self, frame)

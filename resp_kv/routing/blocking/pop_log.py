@@ -4,9 +4,6 @@
 
 The node that runs a pop writes the entry before it, to the same log, so no crash leaves the pop without it.
 Free entries are reused, so there are as many as pops were ever in flight at once, with no gaps.
-
-A folder from cluster version 2 or before has such entries without the "w". They hold `P` frames, whose fields
-are those of the HELD of a pop without a receipt. That log is only emptied.
 """
 
 from typing import Any
@@ -14,7 +11,6 @@ from typing import Any
 from cluster.errors import StoreError
 
 PREFIX = b"\x40\x04w"
-EARLIER_PREFIX = b"\x40\x04"
 
 
 class StoredPop:
@@ -29,8 +25,8 @@ class StoredPop:
 
 
 class PopLog:
-    def __init__(self, store: Any, clock: Any, prefix: bytes = PREFIX) -> None:
-        self.store, self.clock, self.prefix = store, clock, prefix
+    def __init__(self, store: Any, clock: Any) -> None:
+        self.store, self.clock = store, clock
         self.stamps: list[int] = []      # the timestamp of each entry
         self.free: list[int] = []
         self.removed: list[int] = []     # entries that the store has yet to be told are free
@@ -69,4 +65,4 @@ class PopLog:
         self.store.keep(self.key_of(index), self.stamps[index], frame)
 
     def key_of(self, index: int) -> bytes:
-        return self.prefix + index.to_bytes(4, "big")
+        return PREFIX + index.to_bytes(4, "big")

@@ -33,7 +33,7 @@ from libc.string cimport memcmp
 from resp_kv.shell.storage.rows cimport give_row
 
 from cluster.placement import keys
-from cluster.repair.watermarks import key_of, row_in
+from cluster.repair.watermarks import RECORD, key_of
 from cluster.storage.replica import SWEPT
 from resp_kv.shell.storage.conversion import ITEMS_FORMAT_KEY
 
@@ -138,11 +138,12 @@ def version_in(Probe probe, bytes key):
 
 
 def line_of(Probe probe, int partitions, dict lines, bytes stored):
-    """Return 0 for a partition that is being refilled. `lines` keeps them by partition."""
+    """Return 0 for a partition that is being refilled, or whose migrated record is not in a table yet.
+    `lines` keeps them by partition."""
     partition = int.from_bytes(stored[:2], "big") * partitions // SLOTS
     if partition not in lines:
         record = version_in(probe, key_of(partition))
-        _, line_hlc, is_refilling, _ = (
-            (0, 0, False, 0) if record is None or record.tombstone else row_in(record.value))
+        is_known = record is not None and not record.tombstone and len(record.value) == RECORD.size
+        _, line_hlc, is_refilling, _ = RECORD.unpack(record.value) if is_known else (0, 0, False, 0)
         lines[partition] = 0 if is_refilling else line_hlc
     return lines[partition]

@@ -13,6 +13,7 @@ from cluster.placement.keys import head_key
 from cluster.storage.zones import ITEMS
 from engine import Engine
 from engine.entries.record import DELETE, Record
+from resp_kv.shell.migration.own_records import STAMP_KEY
 
 # What follows the prefix in the key of a root, and its actor: see cluster/items/index.pyx for a member, and
 # cluster/storage/item_records.pyx for a single node. The items of the earlier format have other actors.
@@ -29,6 +30,8 @@ def delete_roots(folder: Path) -> None:
             if first.key[size:] in ROOT_SUFFIXES and first.actor in ROOT_ACTORS:
                 delete(engine, first)
             start = max(first.key[:size] + b"\xff", first.key + b"\0")
+        if (stamp := engine.get(STAMP_KEY)) is not None:       # records from before it may have reappeared
+            delete(engine, stamp)
         engine.flush()
 
 

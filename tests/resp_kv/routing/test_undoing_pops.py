@@ -10,6 +10,7 @@ from cluster.timing import timers
 from resp_kv.routing.blocking import pop_job
 from resp_kv.routing.blocking.messages import Message, ticket_in
 from resp_kv.routing.blocking.pop_log import PopLog
+from resp_kv.shell.migration.own_records import migrate_own_records
 from tests.resp_kv.faulty import FaultyNodes, nodes
 from tests.resp_kv.routing.test_waiting_at_the_leader import assert_at_rest, hang_up, is_message
 
@@ -17,6 +18,7 @@ __all__ = ["nodes"]
 QUEUES = [("RPUSH {t}q a b", "BLPOP {t}q 0", "LRANGE {t}q 0 -1"),
           ("RPUSH {t}q a b", "BLMPOP 0 2 {t}none {t}q RIGHT COUNT 2", "LRANGE {t}q 0 -1"),
           ("ZADD {t}q 1 a 2 b", "BZPOPMIN {t}q 0", "ZRANGE {t}q 0 -1")]
+OLD_KEY = b"\x40\x04" + bytes(4)
 # A pending pop as release 0.3.0 has sent and stored it. It is undone by `LPUSH list element`.
 OLD_POP = bytes.fromhex(
     "2a340d0a24310d0a500d0a2436320d0ac25899f65cc085080000000000000000000000000000000000000000000000000000"
@@ -187,7 +189,8 @@ def test_damaged_pops_are_refused(nodes):
 
 def test_a_pop_that_release_0_3_0_has_stored_is_put_back_and_leaves_its_log(nodes):
     env = nodes[0].coordinator.env
-    PopLog(env.store, env.clock, b"\x40\x04").add(OLD_POP)
+    env.store.keep(OLD_KEY, env.clock.stamp(), OLD_POP)
+    migrate_own_records(env.store)
     nodes.restart(0)
     nodes.wait_until(lambda: nodes[0].blocked.pending_pops.pops)
     [pop] = nodes[0].blocked.pending_pops.pops.values()
@@ -195,4 +198,4 @@ def test_a_pop_that_release_0_3_0_has_stored_is_put_back_and_leaves_its_log(node
     assert_at_rest(nodes)
     assert nodes.ask(0, f"SELECT {pop.undo.job.db}", ("LRANGE", name, 0, -1)) == elements
     env = nodes[0].coordinator.env
-    assert not PopLog(env.store, env.clock, b"\x40\x04").recovered
+    assert env.store.fetch(OLD_KEY) == b"" and not PopLog(env.store, env.clock).recovered

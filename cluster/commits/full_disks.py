@@ -8,7 +8,7 @@ the last one. It applies all that it has logged. So it can vote, follow and lead
 
 *Upkeep* is a write such as EXPIRE or RENAME, which Redis allows at its maxmemory. Only the leader sees the
 command. But where most replicas are full it proposes no other entry that adds data, so its followers take
-each such entry for upkeep.
+each such entry for upkeep. A full leader judges its size by its own reserve, and any other by the smallest.
 
 A leader refuses an entry that a majority would refuse before it logs it, and a full leader steps aside only
 if the others have room. Otherwise each refused write would cost an election, and fail the deletes behind it.
@@ -29,6 +29,7 @@ from cluster.quorum.levels import QUORUM
 
 EXPIRY_MS = 3000               # of a member's word that it is full
 IS_FULL, INVITES_UPKEEP = 1, 2
+INVITED_BYTES_MAX = 128 << 10  # of an entry, for which even the smallest reserve has room
 MOST_ARE_FULL = ("MISCONF writes are refused: too many replicas of this key have a full disk. Delete keys, "
                  "or make room on the nodes that `resp-kv status` names. Reads go on")
 
@@ -94,7 +95,9 @@ class FullDisks:
             self.are_enough(plan, level, self.takes_upkeep))
         if self.env.store.is_full:
             self.admit_here(versions, may_be_upkeep=is_upkeep)
-        elif not (is_upkeep or all(map(self.has_room, plan.replicas)) or self.most_have_room(plan, level)
+        elif is_upkeep and bytes_of(versions) <= INVITED_BYTES_MAX:
+            return
+        elif not (all(map(self.has_room, plan.replicas)) or self.most_have_room(plan, level)
                   or only_remove(self.replica, sorted_by_step(self.roster, versions)[0])):
             raise DiskFull(self.refusal)
 
@@ -112,7 +115,7 @@ class FullDisks:
         except DiskFull:
             if not may_be_upkeep or self.most_have_room(self.roster.plan_for(others[0].key), QUORUM):
                 raise
-            self.env.store.admit_upkeep()
+            self.env.store.admit_upkeep(bytes_of(others))
         if weight or endings:
             self.env.store.admit_step(weight)
 
@@ -134,3 +137,7 @@ class FullDisks:
                                                   for each in tail_versions(records)):
                     return True
         return False
+
+
+def bytes_of(versions: list[Any]) -> int:
+    return sum(version.size for version in versions)

@@ -59,8 +59,9 @@ cdef class Store:
         """Raise WriteRefused unless there is room for a write that only removes data."""
         raise NotImplementedError
 
-    def admit_upkeep(self):
-        """The same for a write such as EXPIRE, which may store a value again. It gets less of the reserve."""
+    def admit_upkeep(self, size=0):
+        """The same for a write such as EXPIRE, which may store a value again. It gets less of the reserve.
+        `size` is that of its records, if they are known."""
         raise NotImplementedError
 
     def invites_upkeep(self):

@@ -266,6 +266,25 @@ def test_what_only_removes_works_where_other_files_have_filled_the_disk(tmp_path
         assert_writes_resume(nodes)
 
 
+@pytest.mark.parametrize("count", [1, pytest.param(3, marks=pytest.mark.long)])
+def test_large_writes_that_a_full_disk_allows_leave_the_reserve_to_deletes(tmp_path, count):
+    script = """redis.call('DEL', KEYS[1])
+        for i = 1, ARGV[1] do redis.call('SET', 'new' .. i, ARGV[2]) end
+        return redis.call('DEL', KEYS[1])"""
+    with nodes_on_small_disks(tmp_path, count, 64) as (nodes, cluster):
+        client, value = nodes[-1].client(db=1), os.urandom(100_000)
+        client.mset({"large": os.urandom(2 << 20), "small": 1})
+        if cluster:
+            cluster.catch_up()
+        keep_full(nodes)
+        for words in ("EVAL", script, 1, "small", 25, value), ("RENAME", "large", "other"):
+            with pytest.raises(redis.ResponseError, match="MISCONF"):
+                client.execute_command(*words)
+        assert client.dbsize() == client.exists("large", "small") == 2
+        client.eval(script, 1, "small", 2, value)
+        assert client.get("new2") == value and client.delete("large") == 1
+
+
 def test_a_checkpoint_is_named_and_its_removal_frees_deleted_data(tmp_path):
     with nodes_on_small_disks(tmp_path, 1) as ([node], _):
         fill_all([node], add_string)

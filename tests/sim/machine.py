@@ -42,7 +42,7 @@ class Reserve:
     def __init__(self, can_spare):
         self.has_spare_room = self.invites_upkeep = lambda: can_spare
 
-    def admit_upkeep(self):
+    def admit_upkeep(self, size):
         if not self.has_spare_room():
             self.room()
 

@@ -89,6 +89,7 @@ class DiskSpace:
         self.table_bytes = self.largest_table_bytes = 0
         self.has_new_garbage = self.is_reclaiming = False
         self.has_quota = False             # room was missing that statvfs showed
+        self.is_upkeep = False             # a single node has admitted such a write last, of unknown size
         self.wait_until_s = 0.0            # when writes stop waiting for the allowance to come back
         self.full_s = 0.0                  # when the disk was last seen to be full
         self.became_full = asyncio.Event()
@@ -172,6 +173,9 @@ class DiskSpace:
             self.reserve.shrink_to(wanted)
             if is_large:
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        elif least > STEP_BYTES and self.is_upkeep and not self.can_spare(least):
+            self.is_upkeep = False
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         elif least > STEP_BYTES and 2 * least > self.available_bytes() - self.flush_bytes():
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))     # it could not be flushed
         return self.disk.lend_to_log(small)
@@ -219,19 +223,27 @@ class DiskSpace:
         """Raise WriteRefused if the reserve has no room for a write that only removes data.
 
         Where the steps lack their room anyway, deletes get all that there is: they make the steps smaller."""
+        self.is_upkeep &= self.store.is_holding            # then it is stored together with the writes before
         if self.is_used_up():
             self.reserve.grow_to(self.wanted_bytes())      # some space may have come since the last look
             if self.is_used_up():
                 raise WriteRefused(f"{USED_UP}. {self.dead_data}")
         self.note_garbage()
 
-    def admit_upkeep(self) -> None:
-        """Raise DiskFull unless the reserve has room for a write such as EXPIRE, beside that for deletes."""
-        if self.spare_share() <= UPKEEP_ABOVE:
+    def admit_upkeep(self, size: int) -> None:
+        """Raise DiskFull unless the reserve has room for a write such as EXPIRE, beside that for deletes. A
+        single node does not know the size yet, so `log_step` may still refuse a large one."""
+        if not self.can_spare(size):
             self.reserve.grow_to(self.wanted_bytes())
-            if self.spare_share() <= UPKEEP_ABOVE:
+            if not self.can_spare(size):
                 raise DiskFull(f"{ONLY_DELETES}. {self.dead_data}")
+        self.is_upkeep = self.store.is_alone
         self.note_garbage()
+
+    def can_spare(self, size: int) -> bool:
+        """Return whether upkeep of so many bytes would keep no delete waiting."""
+        share = self.spare_share()
+        return share > UPKEEP_ABOVE and share - COPIES * size / self.allowance_bytes() >= WAIT_BELOW
 
     def invites_upkeep(self) -> bool:
         return self.spare_share() > INVITE_ABOVE

@@ -240,9 +240,9 @@ cdef class EngineStore(Store):
         if self.is_full:
             self.space.admit_removal()
 
-    def admit_upkeep(self):
+    def admit_upkeep(self, size=0):
         if self.is_full:
-            self.space.admit_upkeep()
+            self.space.admit_upkeep(size)
 
     def invites_upkeep(self):
         return self.space.invites_upkeep()

@@ -102,5 +102,8 @@ def test_most_disks_of_a_cluster_are_full(full):
         load(run)
         fill(can_spare=True)
         check(run, "MISCONF")
+        if cluster.replicas_of("b", 1)[0] not in full:
+            script = "redis.call('DEL', KEYS[1]) return redis.call('SET', KEYS[1], ('x'):rep(2e5))"
+            assert "MISCONF" in str(run("EVAL", script, 1, "b"))
         fill(can_spare=False)
         assert "MISCONF" in str(run("EXPIRE", "b", 5)) and run("DEL", "b") == 1

@@ -232,7 +232,7 @@ def test_a_flush_that_only_the_logs_have_is_finished_after_a_restart(nodes):
 class NoReserve:
     """The DiskSpace of a full disk whose reserve for deletes is used up."""
 
-    def room(self):
+    def room(self, size=0):
         raise DiskFull("MISCONF the disk is full")
 
     def admit_removal(self):

@@ -14,6 +14,7 @@ from tests.e2e.server import Node, eventually
 from tests.resp_kv.commands.keys.test_dump import sealed
 
 HEADROOM_BYTES = 512 << 20
+DATA_FIELD = 5                 # of /proc/PID/statm
 MEMBER, VALUE = b"m" * 60_000, b"v" * 1_000_000
 MANY = 20_000
 REPLY = "directive max-reply-bytes"
@@ -22,10 +23,11 @@ SCRIPT = "not enough memory: scripts have|reply of a script has at most 64 MB|" 
 
 
 def cap_memory(node):
-    """Allow the running node HEADROOM_BYTES more address space than it has now."""
+    """Allow the running node HEADROOM_BYTES more writable memory than it has now. Its address space says too
+    little, since glibc reserves 64 MB of that for each thread that starts later."""
     with open(f"/proc/{node.process.pid}/statm") as sizes:
-        limit = int(sizes.read().split()[0]) * resource.getpagesize() + HEADROOM_BYTES
-    resource.prlimit(node.process.pid, resource.RLIMIT_AS, (limit, limit))
+        limit = int(sizes.read().split()[DATA_FIELD]) * resource.getpagesize() + HEADROOM_BYTES
+    resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (limit, limit))
 
 
 @pytest.fixture(scope="module", params=["node", "cluster"])

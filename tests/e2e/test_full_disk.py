@@ -245,19 +245,20 @@ def test_what_only_removes_works_where_other_files_have_filled_the_disk(tmp_path
 
         link = nodes[-1].link()
         link.ask(b"SELECT", b"1")
-        for size, skipped in (("small", 0), ("large", 2)):
+        for size in "small", "large":      # before the removals, which soon make room
             for words in commands_of(ADDITIONS, size):
                 assert b"MISCONF" in link.ask(*map(str.encode, words)), words
-            for words in commands_of(REMOVALS, size)[skipped:]:
-                reply = link.ask(*map(str.encode, words))
-                assert not reply.startswith((b"-", b":0", b"$-1", b"*-1")), (words, reply)
-        assert client.ltrim("long", 0, 9) and client.lrange("long", 8, -1) == [b"8", b"9"]
-        assert client.pipeline().delete("a").unlink("b").execute() == [1, 1]
         with pytest.raises(redis.ResponseError, match="MISCONF"):
             client.pipeline().delete("c").set("d", 4).execute()
         with pytest.raises(redis.ResponseError, match="MISCONF"):
             client.eval("redis.call('SET', KEYS[2], 1) redis.call('DEL', KEYS[1])", 2, "c", "d")
         assert client.mget("c", "d") == [b"3", None]
+        for size, skipped in (("small", 0), ("large", 2)):
+            for words in commands_of(REMOVALS, size)[skipped:]:
+                reply = link.ask(*map(str.encode, words))
+                assert not reply.startswith((b"-", b":0", b"$-1", b"*-1")), (words, reply)
+        assert client.ltrim("long", 0, 9) and client.lrange("long", 8, -1) == [b"8", b"9"]
+        assert client.pipeline().delete("a").unlink("b").execute() == [1, 1]
         assert client.expire("c", 100) and client.rename("c", "d") and client.rename("large:hash", "other")
         assert client.eval("return redis.call('GET', KEYS[1]) and redis.call('DEL', KEYS[1])", 1, "d") == 1
 

@@ -38,7 +38,6 @@ cdef class Engine:
     cdef Loads loads                   # what lookups and pages have missed
     cdef readonly LogWriter log
     cdef public bint syncs_each_commit     # the owner does: then the log is prepared for cheap syncs
-    cdef public bint writes_patches        # False keeps the log readable for releases before 0.4.0
     cdef PatchWriter patch
     cdef readonly Envelopes envelopes
     cdef uint64_t first_base               # the sequence from which versions in the memtable may be bases

@@ -91,7 +91,7 @@ cdef class Engine:
         engine.cache = BlockCache(options.block_cache_bytes)
         engine.records = RecordCache(engine.cache)
         engine.loads = Loads()
-        engine.patch, engine.writes_patches = PatchWriter(), True
+        engine.patch = PatchWriter()
         engine.envelopes = Envelopes()
         engine.unsynced = []
         engine.reads_remains = nowhere
@@ -182,7 +182,7 @@ cdef class Engine:
         cdef Node* node = self.view.active.find(e.key, e.key_bytes, hash)
         if not admits(self, e, hash, node):
             return 0
-        if 2 * <size_t>e.value_bytes >= base_bytes_min and self.writes_patches:
+        if 2 * <size_t>e.value_bytes >= base_bytes_min:
             return add_long(self, e, hash, node)
         self.log.add(e, -1, 0)
         return put_logged(self, e, hash, node)
@@ -196,7 +196,7 @@ cdef class Engine:
             return 0
         cdef bint is_patched = self.envelopes.describe(
             envelope, self.patch, self.view.active, Sequences(self.first_base, envelope.sequence))
-        if not (is_patched and self.writes_patches and self.log.add_patch(&e, self.patch)):
+        if not (is_patched and self.log.add_patch(&e, self.patch)):
             self.log.add(&e, -1, 0)
         e.value_bytes = 0
         put_logged(self, &e, envelope.hash, node)

@@ -120,10 +120,8 @@ def test_a_whole_record_replaces_the_patches_before_it(engine, open_engine, tmp_
 
 def test_only_a_segment_with_patches_has_the_new_format(engine):
     engine.put(b"key", TEXT)
-    engine.writes_patches = False
-    engine.put(b"key", TEXT + b"1")
+    engine.put(b"other", TEXT[::-1])
     assert format_of(log_of(engine.path)) == 1 and os.path.getsize(log_of(engine.path)) > 2 * len(TEXT)
-    engine.writes_patches = True
     engine.put(b"key", TEXT + b"2")
     assert format_of(log_of(engine.path)) == 2
     engine.flush()

@@ -493,7 +493,8 @@ cdef class Connection(Session):
             rows = [queued for queued, _ in self.current_transaction.queued] if is_exec else [row]
             if may_add(rows):
                 raise
-            if not isinstance(error, CacheFull) and not has_room_for(self.keyspace.shared.store, rows):
+            if not (self.traffic.quota.admits_upkeep(self.parser.used) if isinstance(error, CacheFull)
+                    else has_room_for(self.keyspace.shared.store, rows)):
                 return False
         self.wrote = True
         return True

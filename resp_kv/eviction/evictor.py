@@ -133,7 +133,7 @@ class Evictor:
         if self.is_barren:
             self.goal_bytes = 0
             rest_ms = min(BARREN_REST_MS_MAX, BARREN_REST * self.sweep.lap_ms)
-            self.resumes_ms = now_ms + max(BARREN_REST_MS_MIN, rest_ms)
+            self.resumes_ms = self.sweep.began_ms = now_ms + max(BARREN_REST_MS_MIN, rest_ms)
             return
         self.laps += 1
 

@@ -4,6 +4,8 @@ Each node *grants* as many bytes of commands as it has room for, and renews that
 of a client admits writes until the least of these grants is spent (node/write_quota.pyx). So writers go as
 fast as space comes back, and the writers of other databases never wait for it.
 
+A grant with a refusal is only for *upkeep*: commands that add no data, but may store a value again.
+
 Another node's grant lapses soon, since that node may be gone. It repeats the grant while anybody writes.
 """
 
@@ -14,12 +16,13 @@ from resp_kv.node.write_quota import WriteQuota
 
 THIS_NODE = -1
 VALID_MS = 1000
+UNLIMITED = 1 << 62
 
 
 @dataclass(frozen=True, slots=True)
 class Grant:
     limit_bytes: int               # for the quota's `spent_bytes`
-    refusal: str                   # the error of further writes; empty: they wait
+    refusal: str                   # the error of writes that add data, or empty
     lapses_ms: int
 
 
@@ -30,7 +33,9 @@ class Throttle:
         self.timer: Any = None
 
     def grant(self, member: int, count: int, refusal: str = "") -> None:
-        """Replace a member's last grant by one of so many bytes from now on."""
+        """Replace a member's last grant by one of so many bytes from now on. With a refusal, 0 sets no limit."""
+        if refusal and not count:
+            count = UNLIMITED
         lapses_ms = self.node.monotonic_ms + VALID_MS
         self.grants[member] = Grant(self.quota.spent_bytes + count, refusal, lapses_ms)
         self.update()
@@ -43,12 +48,10 @@ class Throttle:
         now_ms, quota = self.node.monotonic_ms, self.quota
         self.grants = {member: grant for member, grant in self.grants.items()
                        if member == THIS_NODE or grant.lapses_ms > now_ms}
-        least = min(self.grants.values(), key=lambda grant: (grant.limit_bytes, not grant.refusal),
-                    default=None)
-        self.node.traffic.quota = None if least is None else quota
-        if least is not None:
-            quota.limit_bytes, quota.refusal = least.limit_bytes, least.refusal
-        if quota.has_waiters and (least is None or least.refusal or least.limit_bytes > quota.spent_bytes):
+        self.node.traffic.quota = quota if self.grants else None
+        quota.limit_bytes = min((grant.limit_bytes for grant in self.grants.values()), default=UNLIMITED)
+        quota.refusal = max((grant.refusal for grant in self.grants.values()), default="")
+        if quota.has_waiters and (quota.refusal or quota.limit_bytes > quota.spent_bytes):
             quota.has_waiters = False
             self.node.host.wake_writers()
         if self.timer is None and self.grants.keys() - {THIS_NODE}:

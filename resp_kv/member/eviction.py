@@ -12,6 +12,7 @@ A key is evicted only if the directives of a majority of the members allow that.
 its file deletes nothing. A member that has told no modes evicts from no database.
 """
 
+import math
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
@@ -19,6 +20,7 @@ from typing import Any
 
 from cluster.atomic.task import Levels
 from cluster.bus.wire import STRICT
+from cluster.placement.cluster_version import UPKEEP_GRANTS
 from cluster.placement.document import Document
 from cluster.placement.keys import RECEIPTS, items_database, stored_key
 from cluster.quorum.levels import QUORUM
@@ -130,8 +132,10 @@ class SharedEviction(LocalEviction, PeerProtocol):
     def grant(self, count: int, refusal: str, *, is_urgent: bool) -> None:
         """The clients may be at any nodes, so each gets an equal share."""
         others = [member for member in self.local.others() if self.roster.is_alive(member)]
-        share = count // (1 + len(others))
+        share = math.ceil(count / (1 + len(others)))
         self.throttle.grant(THIS_NODE, share, refusal)
+        if refusal and self.local.membership.document.cluster_version < UPKEEP_GRANTS:
+            share = 0
         for member in others if is_urgent and self.is_possible else ():
             self.local.calls.notify(member, [GRANT, b"%d" % share, refusal.encode()])
 

@@ -16,17 +16,27 @@ cdef class WriteQuota:
         """Return False if a write has to wait. Raises CacheFull if it would wait in vain."""
         if not self.is_cache[<uint8_t>database]:
             return True
-        if self.spent_bytes < self.limit_bytes:
-            self.spent_bytes += command_bytes
-            return True
         self.refuse_addition(database)
-        if not self.has_waiters and self.on_waiter is not None:
+        return spend(self, command_bytes)
+
+    def admits_upkeep(self, size_t command_bytes):
+        """Return False if a write that adds no data has to wait, while the others are refused."""
+        if self.on_waiter is not None:         # the command may store far more than it has sent
             self.on_waiter()
-        self.has_waiters = True
-        return False
+        return spend(self, command_bytes)
 
     cdef int refuse_addition(self, int database) except -1:
         """Raise CacheFull if no room will come for a database."""
-        if self.refusal and self.is_cache[<uint8_t>database] and self.spent_bytes >= self.limit_bytes:
+        if self.refusal and self.is_cache[<uint8_t>database]:
             raise CacheFull(self.refusal)
         return 0
+
+
+cdef bint spend(WriteQuota quota, size_t command_bytes) except -1:
+    if quota.spent_bytes < quota.limit_bytes:
+        quota.spent_bytes += command_bytes
+        return True
+    if not quota.has_waiters and quota.on_waiter is not None:
+        quota.on_waiter()
+    quota.has_waiters = True
+    return False

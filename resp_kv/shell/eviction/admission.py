@@ -15,6 +15,7 @@ FREED_PER_WRITTEN_BYTE = 4         # while the folder shrinks to a new bound
 SLOW_ROOM = 0.05                   # with less room, writers are slowed
 LEAST_ROOM = 0.008                 # less counts as none, or writers would crawl towards it for minutes
 MARGIN_MAX = 0.06
+UPKEEP_ROOM = 0.03                 # for commands that add no data, when the others are refused
 FAR_OVER = 1.1
 CROWDED_CACHES = 1 / 8             # that may be written where the other databases take all
 BUSY_MS = 1000                     # after the last write
@@ -34,7 +35,8 @@ class Admission:
         self.shrinking: tuple[int, int] | None = None      # (freed, spent) bytes when that began
         self.position = self.written_ms = 0                # `received_bytes`, and when it last grew
         self.granted_bytes = self.overdraft_bytes = self.overdrawn_ms = 0
-        self.had_room_ms = self.had_repair_room_ms = self.node.monotonic_ms
+        self.had_room_ms = self.had_repair_room_ms = self.had_upkeep_room_ms = self.node.monotonic_ms
+        self.upkeep_floor_bytes: int | None = None         # the folder's room at which upkeep waits
 
     @property
     def bound_bytes(self) -> int:
@@ -83,7 +85,10 @@ class Admission:
         if self.received_bytes() != self.position or self.quota.has_waiters:
             self.position, self.written_ms = self.received_bytes(), now_ms
         hindrance = self.hindrance() if room_bytes <= 0 else ""
-        self.granted_bytes = grant_for(room_bytes, self.bound_bytes)
+        if hindrance:
+            self.granted_bytes = max(1, grant_for(self.room_for_upkeep(folder_room_bytes), self.bound_bytes))
+        else:
+            self.granted_bytes, self.upkeep_floor_bytes = grant_for(room_bytes, self.bound_bytes), None
         self.eviction.grant(self.granted_bytes, hindrance and REFUSAL.format(hindrance),
                             is_urgent=room_bytes <= 0 or self.is_busy)
         return room_bytes
@@ -101,6 +106,18 @@ class Admission:
             earned_bytes = (self.evictor.freed_bytes - freed_bytes) // FREED_PER_WRITTEN_BYTE
             return int(earned_bytes - (self.quota.spent_bytes - spent_bytes))
         return min(room_bytes, self.contents.room_beside_backlog(self.bound_bytes))
+
+    def room_for_upkeep(self, room_bytes: int) -> int:
+        """EXPIRE and RENAME store a string again, so they must not outrun the rewrites that drop the old
+        one. Where those bring nothing back for long, something else has taken the room."""
+        now_ms, floor_bytes = self.node.monotonic_ms, room_bytes - int(UPKEEP_ROOM * self.bound_bytes)
+        if self.upkeep_floor_bytes is None or now_ms >= self.had_upkeep_room_ms + STALLED_MS:
+            self.upkeep_floor_bytes = floor_bytes
+        self.upkeep_floor_bytes = max(self.upkeep_floor_bytes, floor_bytes)
+        if room_bytes - self.upkeep_floor_bytes < LEAST_ROOM * self.bound_bytes:
+            return 0
+        self.had_upkeep_room_ms = now_ms
+        return room_bytes - self.upkeep_floor_bytes
 
     def hold_repair(self, lacks_room: bool) -> None:
         """A node that returns gets new values faster than rewrites drop its old ones. But repair must not

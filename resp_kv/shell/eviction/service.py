@@ -168,7 +168,8 @@ class EvictionService:
         is_last_resort = self.admission.waited_ms >= HURRY_MS and not is_crowded
         is_worthwhile = dead_bytes >= max(REWRITE_DEAD * whole_bytes, 2 * room_bytes)
         if room_bytes < REWRITE_ROOM * bound_bytes and (is_last_resort or is_worthwhile):
-            self.recovery.rewrite_tables(is_urgent=not (is_crowded or self.admission.hindrance()))
+            is_awaited = self.admission.is_busy or not self.admission.hindrance()
+            self.recovery.rewrite_tables(is_urgent=is_awaited and not is_crowded)
 
     # -- for operators ------------------------------------------------------------------------
 

@@ -112,6 +112,18 @@ def test_the_volatile_policies_take_only_keys_with_a_ttl(make_node):
     eventually(lambda: fill([node], strings(10_000), 1)[1] is None)
 
 
+def test_commands_that_store_values_again_keep_a_full_cache_within_the_bound(make_node):
+    node = make_node(*evicting(policy="volatile-lru"))
+    written, error = fill([node], strings(10_000), BOUND)
+    assert error.startswith("-OOM")
+    pipeline = node.client().pipeline(transaction=False)
+    for number in written[:1500]:
+        pipeline.rename(f"key:{number}", f"old:{number}")
+    with watching([node]) as peaks:
+        assert all(pipeline.execute())
+    assert peaks[0] <= BOUND
+
+
 def test_other_databases_may_pass_the_bound(make_node):
     node = make_node(*evicting())
     cached, _ = fill([node], strings(10_000), 0.3 * BOUND)

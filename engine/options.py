@@ -34,7 +34,7 @@ class Options:
     dictionary_bytes: int = 0
     """Greatest length of the Zstandard dictionary that a compaction trains for each of its tables, and
     keeps where it saves more than its own length: pays for small values alike, see
-    docs/decisions/0007. 0: none; at least 256 are used. With compression_level=0 there is none either."""
+    docs/decisions/0003. 0: none; at least 256 are used. With compression_level=0 there is none either."""
     bloom_bits_per_key: int = 10
     """About 1 % of the missing keys touch a data block of a table; 0 writes no filter."""
     bloom_bits_per_key_above: int = 16

@@ -9,7 +9,7 @@ a disk that hangs costs it WAIT_NS_MAX.
     paid from idle time          a busy owner hands its reads to threads, many at a time
     rarer after each failure     a slow disk is hardly ever waited for
 
-docs/decisions/0095-brief-waits.md has the alternatives.
+docs/decisions/0036-waiting-for-memory.md has the alternatives.
 """
 
 from libc.errno cimport EAGAIN, errno

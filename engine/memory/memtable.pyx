@@ -29,7 +29,7 @@ to the next key of that size. So a hash that is written and then given a deadlin
 
 Memory per entry beyond key and value: node 20 and its padding, slot 8 / (3/5..3/4), address 6 and its run's
 slack: about 43 bytes, and 64 more with a Write.
-docs/decisions/0002-memtable.md says why not a skip list, and why these forms.
+docs/decisions/0036-waiting-for-memory.md says why not a skip list, and why these forms.
 """
 
 from engine.coding.murmur cimport key_hash

@@ -3,7 +3,7 @@
 A lookup, a cursor and a load each keep one of these, so that the file stays open as long as somebody
 reads from it, whatever became of the table. A dictionary belongs to its table alone; what is compressed
 with it says so (block.pyx). It costs memory per open table, its bytes and about 30 KB that Zstandard
-makes of them, which is why dictionaries are small and few tables need one (docs/decisions/0007).
+makes of them, which is why dictionaries are small and few tables need one (docs/decisions/0003).
 """
 
 from engine.errors import DamagedFile

@@ -2,7 +2,7 @@
 
     table      := segment* [dictionary] top properties footer
     segment    := data block*  meta            see block_writer.pyx, segment_meta.pyx
-    dictionary := of Zstandard, see docs/decisions/0007: what the data blocks were compressed with
+    dictionary := of Zstandard, see docs/decisions/0003: what the data blocks were compressed with
     top        := an index of the segments: last key -> the segment's meta
     properties := count:u16 number:u64 * count  least_key_bytes:u32 least_key
                   greatest_key_bytes:u32 greatest_key

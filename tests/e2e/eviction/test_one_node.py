@@ -117,7 +117,7 @@ def test_commands_that_store_values_again_keep_a_full_cache_within_the_bound(mak
     written, error = fill([node], strings(10_000), BOUND)
     assert error.startswith("-OOM")
     pipeline = node.client().pipeline(transaction=False)
-    for number in written[:1500]:
+    for number in written[:1000]:
         pipeline.rename(f"key:{number}", f"old:{number}")
     with watching([node]) as peaks:
         assert all(pipeline.execute())

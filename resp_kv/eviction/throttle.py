@@ -33,7 +33,7 @@ class Throttle:
         self.timer: Any = None
 
     def grant(self, member: int, count: int, refusal: str = "") -> None:
-        """Replace a member's last grant by one of so many bytes from now on. With a refusal, 0 sets no limit."""
+        """Replace a member's last grant by so many bytes from now on. With a refusal, 0 sets no limit."""
         if refusal and not count:
             count = UNLIMITED
         lapses_ms = self.node.monotonic_ms + VALID_MS

@@ -5,6 +5,9 @@ from libc.string cimport memcpy
 
 from cluster.errors import CacheFull
 
+cdef enum:
+    UPKEEP_BYTES_MIN = 4096    # that such a command is taken for
+
 
 @cython.final
 cdef class WriteQuota:
@@ -23,7 +26,7 @@ cdef class WriteQuota:
         """Return False if a write that adds no data has to wait, while the others are refused."""
         if self.on_waiter is not None:         # the command may store far more than it has sent
             self.on_waiter()
-        return spend(self, command_bytes)
+        return spend(self, max(command_bytes, <size_t>UPKEEP_BYTES_MIN))
 
     cdef int refuse_addition(self, int database) except -1:
         """Raise CacheFull if no room will come for a database."""

@@ -349,7 +349,7 @@ encodings("stream-node-max-bytes", Memory(), "4096", _NODE.format("bytes"), muta
 diagnostics = _group("Diagnostics")
 diagnostics("notify-keyspace-events", EventClasses(), "",
             "Events of keys that are published: K to __keyspace@DB__:KEY, E to __keyevent@DB__:EVENT, and of "
-            "which classes, A for all but n and m; see docs/internals/messages.md. It makes all "
+            "which classes, A for all but n and m; see docs/reference/messages.md. It makes all "
             "commands slower.",
             mutable=True, needs=EVENT_CHANNEL)
 diagnostics("tracking-table-max-keys", OrAuto(Integer(0, LONG_MAX)), "auto",

@@ -333,6 +333,8 @@ cdef inline int start_with_keys(Connection c, Pipeline pipeline, Command row,
         return join_batch(c, pipeline, row, key, stored)
     if c.watched and not row.is_write:
         return GENERAL_PATH
+    if row.plain and not row.is_write and c.keyspace.shared.is_cache[<uint8_t>c.keyspace.database]:
+        return get_from_cache(c, pipeline, row, words)
     if pipeline.batched_left and c.is_followed and words == NULL:
         return GENERAL_PATH if row.is_write else join_batch(c, pipeline, row, key, stored)
     if row.plain:
@@ -340,6 +342,15 @@ cdef inline int start_with_keys(Connection c, Pipeline pipeline, Command row,
     if kind == PLAIN_READ and pipeline.gathering and pipeline.open_batch(stored_key(c, key)) is not None:
         return join_batch(c, pipeline, row, key, stored)
     return GENERAL_PATH
+
+
+cdef int get_from_cache(Connection c, Pipeline pipeline, Command row, const VersionWords* words) except -1:
+    """It waits for an earlier write of its key. In a batch with that write, the receipt would keep the value
+    for minutes, and take its room from the cache."""
+    cdef int outcome = start_plain(c, pipeline, row, words)
+    if outcome == MUST_WAIT:
+        pipeline.batched_left = 0
+    return outcome
 
 
 cdef inline bint find_keys(Connection c, Command row, KeyWords* keys) except -1:

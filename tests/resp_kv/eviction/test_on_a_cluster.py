@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.placement.keys import DATABASE_AT, RECEIPTS
 from resp_kv.routing.across.parts import Step
 from tests.resp_kv.rig import ReplyError
 from tests.resp_kv.routing.across.five_nodes import five_nodes, multi, stop_before
@@ -91,3 +92,17 @@ def test_a_full_cache_refuses_a_script_where_it_runs(node):
         with pytest.raises(ReplyError, match=r"^OOM it is full"):
             client.call("EVAL", "return redis.call('APPEND', KEYS[1], 1)", 1, "a")
         assert client.call("EVAL", READ, 1, "a") == b"v" and client.call("EXPIRE", "a", 100) == 1
+
+
+@pytest.mark.parametrize("settings", [CACHES, {}], ids=["cache", "other"])
+def test_the_receipts_of_a_cache_do_not_keep_the_pages_that_a_pipeline_reads_back(settings):
+    with five_nodes(settings=settings) as cluster:
+        evictors_of(cluster)
+        page, replies = b"p" * 2000, []
+        commands = [command for key in range(20) for command in (("SET", key, page), ("GET", key))]
+        cluster.connect(0).ask(commands, replies.append)
+        cluster.wait_until(lambda: replies)
+        assert replies == [page]
+        is_kept = any(record.key[DATABASE_AT] == RECEIPTS and page in (record.value or b"")
+                      for machine in cluster.machines for record in machine.node.engine.scan(b"", b"\x40"))
+        assert is_kept == (not settings)

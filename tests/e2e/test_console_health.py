@@ -128,4 +128,4 @@ def test_a_cluster_with_a_long_script_and_then_with_one_node_of_three(open_tab, 
         tab.locator("#verdict").get_by_text("most voting nodes do not answer").wait_for()
         eventually(lambda: cluster[0].client().info("cluster")["partitions_behind"])
         eventually(lambda: len(set(map(tuple, verdicts(cluster[0], console)))) == 1)
-        assert "1 of 3 (2 are down" in tab.locator("#copies").inner_text()
+        tab.locator("#copies", has_text="1 of 3 (2 are down").wait_for()

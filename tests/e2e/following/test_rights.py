@@ -60,7 +60,7 @@ def test_each_missing_right_at_the_target_is_named(source, cluster_node, follow)
     client.flushall()
     client.set("kept", 1)
     named = {"+@read": "+get", "+@write": "+set", "+@scripting": "eval", "~*": "~*", "+info": "INFO"}
-    for right in set(AT_TARGET) - {"+publish", "+spublish", "&*"}:
+    for right in set(AT_TARGET) - {"+publish", "+spublish", "&*", "+client|no-touch"}:      # it does without
         target_url = login(client, url(cluster_node), [each for each in AT_TARGET if each != right])
         message = follow(source.url, target_url, "--delete").failure()
         assert named.get(right, right[1:]) in message and client.keys() == [b"kept"], right

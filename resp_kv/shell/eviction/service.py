@@ -96,7 +96,7 @@ class EvictionService:
     def keep_bound(self) -> None:
         bound_bytes = self.bound_bytes
         room_bytes = bound_bytes - self.usage.peak_bytes() - self.admission.margin_bytes()
-        self.follow_estimates()
+        self.follow_estimates(room_bytes)
         is_short = min(room_bytes, self.admission.grant(room_bytes)) < REWRITE_ROOM * bound_bytes
         self.evictor.advance()
         if is_short or self.usage.stored_bytes() >= FLOOR * bound_bytes:
@@ -132,26 +132,28 @@ class EvictionService:
             self.is_estimating = False
         self.look_in(0)
 
-    def follow_estimates(self) -> None:
+    def follow_estimates(self, room_bytes: int) -> None:
         """Give the evictor a new goal after each estimate. What was freed meanwhile counts towards it."""
         estimator, evictor = self.estimator, self.evictor
         if estimator.count != self.estimates:
             self.estimates, self.estimated_ms = estimator.count, self.node.monotonic_ms
             self.admission.contents = estimator.contents
             self.sampled_freed_bytes, self.admission.sampled_bytes = self.unsampled
-            excess = self.excess_bytes()
+            excess = self.excess_bytes(room_bytes)
             evictor.goal_bytes = self.sampled_freed_bytes + min(excess, 2 * self.step_bytes) if excess else 0
             self.is_outdated |= excess > self.step_bytes and not (evictor.is_barren or self.eviction.obstacle)
         if not estimator.sampling.locked():
             self.unsampled = evictor.freed_bytes, self.quota.spent_bytes
 
-    def excess_bytes(self) -> int:
+    def excess_bytes(self, room_bytes: int) -> int:
         """Live data has to make up for room that cannot come back, as when large values need it to be
         merged, and for room that has not come for long, because something holds dead data."""
         contents, bound_bytes = self.contents, self.bound_bytes
         excess = contents.excess_bytes(bound_bytes, expects_repair=not self.estimator.latest().absent_nodes)
-        has_dead_data = contents.dead + contents.awaiting >= REWRITE_DEAD * bound_bytes
-        is_stuck = self.admission.waited_ms >= (STALLED_MS if has_dead_data else HURRY_MS)
+        background = self.server.background
+        free_bytes = max(0, room_bytes) + contents.dead + contents.awaiting
+        expects_room = background.steps_running or background.held or free_bytes >= REWRITE_DEAD * bound_bytes
+        is_stuck = self.admission.waited_ms >= (STALLED_MS if expects_room else HURRY_MS)
         if is_stuck and not contents.has_too_many_tombstones(bound_bytes):
             return max(excess, min(contents.caches, self.step_bytes // 4))
         return excess

@@ -35,8 +35,8 @@ class Admission:
         self.shrinking: tuple[int, int] | None = None      # (freed, spent) bytes when that began
         self.position = self.written_ms = 0                # `received_bytes`, and when it last grew
         self.granted_bytes = self.overdraft_bytes = self.overdrawn_ms = 0
-        self.had_room_ms = self.had_repair_room_ms = self.had_upkeep_room_ms = self.node.monotonic_ms
-        self.has_room = True
+        self.had_repair_room_ms = self.had_upkeep_room_ms = self.node.monotonic_ms
+        self.full_since_ms: int | None = None              # None while the writers have room
         self.upkeep_floor_bytes: int | None = None         # the folder's room at which upkeep waits
 
     @property
@@ -50,21 +50,21 @@ class Admission:
     @property
     def waited_ms(self) -> int:
         """How long there has been no room, from the first look that has found none."""
-        return 0 if self.has_room else int(self.node.monotonic_ms - self.had_room_ms)
+        return 0 if self.full_since_ms is None else int(self.node.monotonic_ms - self.full_since_ms)
 
     def received_bytes(self) -> int:
         return int(self.engine.written_position + self.engine.schedule.counters["ingested_bytes"])
 
     def begin(self, used_bytes: int) -> None:
         """The directives have changed."""
-        self.has_room, self.position = True, self.received_bytes()
+        self.full_since_ms, self.position = None, self.received_bytes()
         is_far_over = used_bytes > FAR_OVER * self.bound_bytes
         self.shrinking = (self.evictor.freed_bytes, self.quota.spent_bytes) if is_far_over else None
 
     def admit_all(self) -> None:
         """No database is a cache here."""
         self.eviction.throttle.withdraw(THIS_NODE)
-        self.contents, self.has_room = Contents(), True
+        self.contents, self.full_since_ms = Contents(), None
         self.hold_repair(False)
 
     def margin_bytes(self) -> int:
@@ -81,9 +81,10 @@ class Admission:
         now_ms, room_bytes = self.node.monotonic_ms, self.room_for_writers(folder_room_bytes)
         if room_bytes < LEAST_ROOM * self.bound_bytes:
             room_bytes = 0
-        if self.has_room:
-            self.had_room_ms = now_ms
-        self.has_room = room_bytes > 0
+        if room_bytes > 0:
+            self.full_since_ms = None
+        elif self.full_since_ms is None:
+            self.full_since_ms = now_ms
         if self.received_bytes() != self.position or self.quota.has_waiters:
             self.position, self.written_ms = self.received_bytes(), now_ms
         hindrance = self.hindrance() if room_bytes <= 0 else ""

@@ -10,7 +10,7 @@ because the members learn of a new document one after the other.
 
 A release speaks its own version and that of the release before, so a running node never has a document below
 OLDEST. Older folders are raised before they are opened (resp_kv/shell/migration/roll_call.py), and what they
-store stays readable for good. Decision 0048 has the reasons.
+store stays readable for good. Decision 0049 has the reasons.
 """
 
 FIRST = 1                      # the oldest whose folders open; documents that name no version have it

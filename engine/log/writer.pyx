@@ -14,7 +14,7 @@ succeeds.
 A sync of a file that has grown must also store its length, which is a second write and usually a commit of
 the file system's journal. So while syncs are small, a frame that passes the end of the file is followed by
 ZERO_BYTES of zeros. One sync pays for those, and the next frames only overwrite them. The zeros lie within
-the allocated space, and are cut off when the segment ends. See docs/decisions/0062-log-writes.md.
+the allocated space, and are cut off when the segment ends. See docs/decisions/0003-segmented-tables.md.
 """
 
 import errno

@@ -4,7 +4,7 @@
 
 The limit is `maxmemory`, or else what the container or ulimit leaves this node (shell/sizing/limits.py).
 Budgets that are set explicitly are taken off first, and those that are `auto` divide the rest. Without any
-limit each has a fixed default. docs/decisions/0052-memory-limit.md gives the reasons for the shares.
+limit each has a fixed default. docs/decisions/0001-driver.md gives the reasons for the shares.
 """
 
 from collections.abc import Iterator, Mapping

@@ -1,6 +1,6 @@
 """What `status` and `doctor` say about system clocks that differ from the cluster's time.
 
-The remedy depends on whether most nodes share the offset, so all nodes are judged together. Decision 0015 has
+The remedy depends on whether most nodes share the offset, so all nodes are judged together. Decision 0008 has
 the rules.
 """
 

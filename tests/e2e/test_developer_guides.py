@@ -154,6 +154,7 @@ def test_clients(guide, local):
           worker(found(guide, r"    rq (.*)"), "rq.cli", "Listening on")):
         assert send_task(guide) == "3\n" and do_caches_work() and run_job(queue) == 1024
         _, port = guide.run("GET-MASTER-ADDR-BY-NAME").split()
+        eventually(lambda: waits_for_a_job(queue))
         with killed(guide, local, int(port) - local.port + 1):
             assert send_task(guide) == "3\n"
             assert eventually(do_caches_work) and run_job(queue) == 1024
@@ -210,6 +211,12 @@ def run_job(queue):
             return queue.enqueue(pow, 2, 10)
 
     return eventually(eventually(enqueue).return_value)
+
+
+def waits_for_a_job(queue):
+    """Return whether RQ's worker is blocked. Only then does it connect again after an error."""
+    return any(client["cmd"] in ("blmove", "blpop") and "b" in client["flags"]
+               for client in queue.connection.client_list())
 
 
 def send_task(guide):

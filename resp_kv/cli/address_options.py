@@ -7,8 +7,7 @@ import re
 
 import typer
 
-from resp_kv.cli.connecting.tls_ports import split_address
-from resp_kv.cli.failure import Failure
+from resp_kv.config.addresses import split_address
 
 HOST_NAME = re.compile(r"([\w-]{1,63}\.)*[\w-]{1,63}\.?")
 FORM = "write the address as HOST:PORT, such as 127.0.0.1:6379"
@@ -41,6 +40,7 @@ def is_address(value: str) -> bool:
         host, port = split_address(value)
         if ":" in host:
             ipaddress.IPv6Address(host)
-    except (Failure, ValueError):
+    except ValueError:
         return False
-    return port > 0 and (":" in host or HOST_NAME.fullmatch(host) is not None)
+    is_host = not host or ":" in host or HOST_NAME.fullmatch(host) is not None
+    return port > 0 and is_host and "@" not in host

@@ -1,36 +1,33 @@
 """Asking a running node, as a client does: replies as Python values.
 
-It speaks RESP3, in which a map is a map. It does without redis-py, whose import alone would make a short
-command such as `resp-kv status` much slower, and add ten megabytes to each node that has a console.
+It speaks RESP3, in which a map is a map.
 
 With RESP_KV_CACERT in the environment, a file of authorities, it speaks TLS; RESP_KV_CERT and RESP_KV_KEY are
-its own certificate, for nodes that want one. RESP_KV_USER is the user to log in as.
+its own certificate, for nodes that want one. RESP_KV_USER is the user to log in as. No host name is checked,
+so only those authorities may count. redis-py would add the system's, and therefore gets a finished socket.
 
 Tools name a member by the address that it announces. Over TLS, each reply to KV.TOPOLOGY STATUS is noted in
 TLS_PORTS, and later connections to a member go to its TLS port.
 """
 
-import contextlib
 import os
 import socket
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Mapping
+
+from redis import RedisError, ResponseError
 
 from resp_kv.cli.connecting import environment
-from resp_kv.cli.connecting.causes import PROBE_S, Rejected, Remedies, network_cause, tls_cause
-from resp_kv.cli.connecting.releases import check_release
-from resp_kv.cli.connecting.tls_ports import INFO, TlsPorts, split_address
-from resp_kv.cli.failure import Failure
-from resp_kv.config.sentinel import TOOL_NAME
+from resp_kv.cli.connecting.causes import PROBE_S, Remedies, network_cause, reason_of, tls_cause
+from resp_kv.cli.connecting.links import SocketLink, log_in
+from resp_kv.cli.connecting.tls_ports import TlsPorts
+from resp_kv.cli.failure import Failure, Rejected
+from resp_kv.config.addresses import split_address
 
 TIMEOUT_S = 30.0
 CONNECT_S_MAX = 10.0
 TLS_PORTS = TlsPorts()
 REMEDIES = Remedies(tls="set RESP_KV_CACERT", plain="unset RESP_KV_CACERT",
                     certificate="set RESP_KV_CERT and RESP_KV_KEY")
-ATOMS: dict[bytes, Callable[[bytes], Any]] = {
-    b"+": os.fsdecode, b":": int, b",": float, b"(": int, b"#": b"t".__eq__, b"_": lambda line: None,
-}
 
 
 class NoAnswer(Failure):
@@ -66,34 +63,28 @@ class Connection:
     """To host:port. Raises Failure in a sentence when nobody answers, or for an error reply.
 
     With a `password` of None it does not log in, whatever the environment says. `dialled` is the address that
-    leads to this node as the value of --at. With `is_exact`, the address is not looked up in TLS_PORTS."""
+    leads to this node as the value of --at."""
 
-    def __init__(self, address, password="", timeout_s=TIMEOUT_S, *, is_exact=False):
-        host, port = split_address(address)
+    def __init__(self, address, password="", timeout_s=TIMEOUT_S):
         self.address = self.dialled = address
         self.user = environment.user() or "default"
         files = environment.tls_files()
         self.tls: environment.TlsFiles | None = files if files.authorities else None
         context = self.tls and self.tls.context()
-        connect_s = min(timeout_s, CONNECT_S_MAX)
-
-        def info_at(port: int) -> str:
-            with Connection(f"{host}:{port}", password, connect_s, is_exact=True) as node:
-                return node.describe()
-
         try:
-            if self.tls and not is_exact:
-                port = TLS_PORTS.find((host, port), info_at, connect_s)
+            host, port = split_address(address)
+            if self.tls and (host, port) in TLS_PORTS.ports:
+                port = TLS_PORTS.of_member((host, port))
                 self.dialled = f"{address.rpartition(':')[0]}:{port}"
-            self.sock = socket.create_connection((host, port), connect_s)
+            host = host or "127.0.0.1"
+            self.sock = socket.create_connection((host, port), min(timeout_s, CONNECT_S_MAX))
         except (OSError, ValueError) as error:
             raise self.unreachable(error) from None
         try:
             if context:
                 self.sock = context.wrap_socket(self.sock)
             self.sock.settimeout(timeout_s)
-            self.stream = self.sock.makefile("rwb")
-            self.log_in(password)
+            self.open(environment.password() if password == "" else password)
         except (OSError, NoAnswer) as error:
             reason = error.__cause__ or error
             if cause := tls_cause(reason, (host, port), self.tls, REMEDIES, min(timeout_s, PROBE_S)):
@@ -112,28 +103,18 @@ class Connection:
             advice = ". Check its machine, and the firewall"
         return NoAnswer(f"cannot connect to {self.name}: {network_cause(error)}{advice}")
 
-    def log_in(self, password: str | None) -> None:
-        if password == "":
-            password = environment.password()
+    def open(self, password: str | None) -> None:
+        login = {"username": os.fsencode(self.user), "password": os.fsencode(password)} if password else {}
+        self.link = SocketLink(self.address, self.sock, protocol=3, redis_connect_func=log_in, **login)
         try:
-            hello = self.ask("HELLO", "3", *(("AUTH", self.user, password) if password else ()),
-                             "SETNAME", TOOL_NAME)
-            if not isinstance(hello, dict):
-                raise NoAnswer("its reply to HELLO is no map")
-            if "resp_kv_version" in hello:
-                check_release(self.address, hello["resp_kv_version"])
-        except Failure as failure:
-            self.__exit__()
+            self.link.connect()
+        except ResponseError as error:
+            failure = self.failure_for(str(error))
             if type(failure) is Failure:           # such as protected mode, or too many clients
-                raise Rejected(f"{self.address} refuses this client: {failure}") from None
-            raise
-
-    def describe(self) -> str:
-        """Return the sections of INFO that have the node's id and ports, or "" without the right."""
-        try:
-            return self.ask(*INFO)
-        except MissingRight:
-            return ""
+                failure = Rejected(f"{self.address} refuses this client: {failure}")
+            raise (not_ours(self.address) if isinstance(failure, UnknownCommand) else failure) from None
+        except (RedisError, ValueError) as error:
+            raise self.silence(error) from reason_of(error)
 
     def spare_keys(self) -> None:
         """Let its reads count neither as a use of a key nor for a cache's hit ratio. A refusal, as for a
@@ -149,47 +130,27 @@ class Connection:
         return self
 
     def __exit__(self, *_):
-        with contextlib.suppress(OSError):
-            self.stream.close()
-        self.sock.close()
+        self.link.disconnect()
 
     def ask(self, *words, raw=False):
         """The reply as Python values; `raw`: bytes where it would be text."""
-        encoded = [os.fsencode(str(word)) for word in words]
         try:
-            self.stream.write(b"*%d\r\n" % len(encoded) + b"".join(
-                [b"$%d\r\n%s\r\n" % (len(word), word) for word in encoded]))
-            self.stream.flush()
-            reply = self.reply(raw)
-        except UnknownCommand:
-            # Every resp-kv has HELLO and INFO.
-            if words[0] in ("HELLO", "INFO") or "resp_kv_version:" not in self.ask("INFO", "server"):
-                raise not_ours(self.address) from None
-            raise
-        except (OSError, EOFError, ValueError) as error:
-            raise NoAnswer(f"{self.address} does not answer: {network_cause(error)}") from error
+            self.link.send_command(*[os.fsencode(str(word)) for word in words])
+            reply = self.link.read_response(disable_decoding=raw)
+        except ResponseError as error:
+            failure = self.failure_for(str(error))
+            if isinstance(failure, UnknownCommand) and (           # every resp-kv has INFO
+                    words[0] == "INFO" or "resp_kv_version:" not in self.ask("INFO", "server")):
+                failure = not_ours(self.address)
+            raise failure from None
+        except (RedisError, ValueError) as error:
+            raise self.silence(error) from None
         if self.tls and words == ("KV.TOPOLOGY", "STATUS") and not raw:
-            TLS_PORTS.learn(reply["members"], split_address(self.dialled)[1], self.describe)
+            TLS_PORTS.learn(reply["members"])
         return reply
 
-    def reply(self, raw=False):
-        line = self.stream.readline(65_536)
-        if not line.endswith(b"\r\n"):
-            raise EOFError("the connection ended")
-        kind, text = line[:1], line[1:-2]
-        if kind == b"-":
-            raise self.failure_for(text.decode("utf-8", "backslashreplace"))
-        if kind in ATOMS:
-            return ATOMS[kind](text)
-        count = int(text)
-        if kind in (b"$", b"="):
-            text = None if count < 0 else self.bulk(count)[4 if kind == b"=" else 0:]
-            return text if raw or text is None else text.decode("utf-8", "replace")
-        if kind == b"%":
-            return {self.reply(raw): self.reply(raw) for _ in range(count)}
-        if kind in (b"*", b"~"):
-            return [self.reply(raw) for _ in range(count)]
-        raise ValueError(f"a reply that begins with {kind!r}")
+    def silence(self, error: Exception) -> NoAnswer:
+        return NoAnswer(f"{self.address} does not answer: {network_cause(reason_of(error))}")
 
     def failure_for(self, error: str) -> Failure:
         if error.startswith("LOADING"):
@@ -207,12 +168,6 @@ class Connection:
         kind = UnknownCommand if error.startswith("ERR unknown command") else Failure
         return kind(error.removeprefix("ERR "))
 
-    def bulk(self, count):
-        text = self.stream.read(count + 2)
-        if len(text) < count + 2:
-            raise EOFError("the connection ended")
-        return text[:-2]
-
 
 class SocketConnection(Connection):
     """Over a socket that is connected already, and has its time-out. It takes nothing from the environment.
@@ -223,5 +178,4 @@ class SocketConnection(Connection):
         self.user = user
         self.tls = None
         self.sock = sock
-        self.stream = sock.makefile("rwb")
-        self.log_in(password or None)
+        self.open(password)

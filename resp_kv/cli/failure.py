@@ -21,6 +21,10 @@ class UsageFailure(Failure):
     exit_code = os.EX_USAGE
 
 
+class Rejected(Failure):
+    """The server runs, but the login, its rights or the TLS settings do not fit. Waiting does not help."""
+
+
 @contextlib.contextmanager
 def told(as_json=False):
     """A Failure ends the process in its own words, without a traceback. So does a path that the system

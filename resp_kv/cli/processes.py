@@ -18,6 +18,7 @@ import logging
 import os
 import signal
 import subprocess
+import sys
 import time
 from pathlib import Path
 
@@ -25,7 +26,6 @@ from resp_kv.cli.departure import has_left
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.files.data_folders import check_unused
 from resp_kv.cli.local.layout import secret
-from resp_kv.cli.local.node import PROGRAM
 from resp_kv.cli.pidfd import pidfd_open, send_signal
 from resp_kv.cli.signals import Signals, how_it_ended
 from resp_kv.config.addresses import bus_port
@@ -41,6 +41,8 @@ from resp_kv.shell.tls import FILES
 
 log = logging.getLogger("resp_kv.processes")
 
+# -P: what lies in the folder one stands in, such as a source checkout, is not what is installed.
+PROGRAM = (sys.executable, "-P", "-m", "resp_kv", "serve")
 AGAIN_S, AGAIN_S_MAX = 0.5, 30.0         # before one is started that has died again, twice as long each time
 WELL_S = 60.0                            # one that has run for so long is not failing again and again
 STOP_S = 60.0

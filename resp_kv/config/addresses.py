@@ -17,6 +17,16 @@ OTHER_PORTS = ("port", "tls-port", "shared-port", "sentinel-port", "sentinel-rea
                "console-port")
 NAMES = {"*": ANY_IPV4, "::*": ANY_IPV6}
 
+Address = tuple[str, int]
+
+
+def split_address(address: str) -> Address:
+    """Return the parts of HOST:PORT, without the brackets of an IPv6 address. Raises ValueError."""
+    host, _, port = address.rpartition(":")
+    if not port.isdecimal() or int(port) > PORT_MAX:
+        raise ValueError("write the address as HOST:PORT, such as 127.0.0.1:6379")
+    return host.strip("[]"), int(port)
+
 
 def plain_address(word):
     """As the kernel takes it."""

@@ -21,13 +21,13 @@ from pathlib import Path
 from redis import Redis, RedisError
 
 from resp_kv.cli.backups.restoring import fetch_cluster, members_at
+from resp_kv.cli.connecting.links import fields
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.files.leftovers import is_abandoned, try_lock
 from resp_kv.cli.local.layout import BUS_OFFSET
 from resp_kv.cli.local.node import ADDRESS, PROGRAM, NodeProcess, why_unavailable
 from resp_kv.cli.output import progress
 from resp_kv.cli.processes import end_with_parent
-from resp_kv.cli.transfer.servers import fields
 from resp_kv.config.addresses import CLUSTER_CLIENT_OFFSET
 from resp_kv.shell.sizing.limits import SystemLimits
 

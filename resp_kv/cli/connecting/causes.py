@@ -7,23 +7,19 @@ certificate. So the same port is probed once more, and never with a password.
 
 import socket
 import ssl
-from contextlib import suppress
 from typing import NamedTuple
 
+import redis
+
 from resp_kv.cli.connecting.environment import TlsFiles
+from resp_kv.cli.connecting.links import SocketLink, exchange
 from resp_kv.cli.failure import Failure
+from resp_kv.config.addresses import Address
 
 PROBE_S = 2.0
-REPLY_BYTES_MAX = 65_536
 NOT_YET_VALID, EXPIRED = 9, 10   # OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED
 NAME_MISMATCHES = (62, 64)       # X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH
-TURNED_AWAY = ("-DENIED ", "-ERR max number of clients")       # sent before any handshake
-
-Address = tuple[str, int]
-
-
-class Rejected(Failure):
-    """The server runs, but the login, its rights or the TLS settings do not fit. Waiting does not help."""
+TURNED_AWAY = ("DENIED ", "ERR max number of clients")         # sent before any handshake
 
 
 class Remedies(NamedTuple):
@@ -32,6 +28,14 @@ class Remedies(NamedTuple):
     tls: str
     plain: str
     certificate: str
+
+
+def reason_of(error: BaseException) -> BaseException:
+    """Return the system's error behind one of redis-py, if there is one."""
+    if isinstance(error, redis.TimeoutError):
+        return TimeoutError()
+    is_wrapped = isinstance(error, redis.ConnectionError) and isinstance(error.__context__, OSError)
+    return error.__context__ if is_wrapped and error.__context__ else error
 
 
 def network_cause(error: BaseException) -> str:
@@ -56,11 +60,10 @@ def tls_cause(error: BaseException, address: Address, files: TlsFiles | None, re
             return ""
         return f"this port speaks only TLS: {remedies.tls}"
     if not (alert := alert_in(error)):
-        with suppress(OSError):
-            if (reply := plain_reply(address, "PING", probe_s)).startswith(TURNED_AWAY):
-                return reply[1:]
-            if reply:
-                return f"this is a plain port, without TLS: name the node's tls-port, or {remedies.plain}"
+        if (reply := plain_reply(address, probe_s)).startswith(TURNED_AWAY):
+            return reply
+        if reply:
+            return f"this is a plain port, without TLS: name the node's tls-port, or {remedies.plain}"
         if not isinstance(error, TimeoutError):
             alert = alert_after_handshake(address, files, probe_s)
     return about_alert(alert, files, remedies) if alert else ""
@@ -96,18 +99,15 @@ def alert_in(error: BaseException) -> str:
 
 # -- probes ---------------------------------------------------------------------------------------
 
-def plain_reply(address: Address, command: str, timeout_s: float) -> str:
-    """Return the reply to a command without TLS or login, or "" if the port closes the connection or
-    speaks no RESP. A status or an error keeps its first character. Raises OSError."""
-    with (socket.create_connection(address, timeout_s) as sock, sock.makefile("rb") as stream,
-          suppress(ConnectionError, ValueError)):
-        sock.sendall(f"{command}\r\n".encode())
-        line = stream.readline(REPLY_BYTES_MAX)
-        if line.startswith(b"$"):
-            return stream.read(min(max(int(line[1:]), 0), REPLY_BYTES_MAX)).decode(errors="replace")
-        if line.startswith((b"+", b"-")):
-            return line.decode(errors="replace").rstrip()
-    return ""
+def plain_reply(address: Address, timeout_s: float) -> str:
+    """Return the reply or the error that PING gets without TLS and login, or "" if there is none."""
+    try:
+        with socket.create_connection(address, timeout_s) as sock:
+            return str(exchange(SocketLink("", sock, protocol=2), "PING"))
+    except redis.ResponseError as error:
+        return str(error)
+    except (OSError, ValueError, redis.RedisError):
+        return ""
 
 
 def speaks_tls(address: Address, timeout_s: float) -> bool:

@@ -14,9 +14,9 @@ import re
 from typing import NamedTuple
 from urllib.parse import unquote_to_bytes
 
-from resp_kv.cli.connecting.tls_ports import PORT_MAX
 from resp_kv.cli.failure import UsageFailure
 from resp_kv.cli.output import escape
+from resp_kv.config.addresses import PORT_MAX
 
 PERCENT_ENCODING = ("In a URL, special characters of a password need percent-encoding, such as %2F for /, "
                     "%23 for #, %3F for ?, %40 for @, %26 for & and %25 for %")

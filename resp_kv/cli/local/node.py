@@ -16,16 +16,16 @@ import os
 import select
 import socket
 import subprocess
-import sys
 
 from resp_kv.atomic_file import write_and_rename
 from resp_kv.cli.asking import Connection, LoginRefused, NoAnswer, SocketConnection
 from resp_kv.cli.connecting.causes import network_cause
-from resp_kv.cli.connecting.releases import TooOld
+from resp_kv.cli.connecting.links import TooOld
 from resp_kv.cli.departure import has_left
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.local.layout import secret
 from resp_kv.cli.pidfd import pidfd_open, send_signal
+from resp_kv.cli.processes import PROGRAM
 from resp_kv.cli.signals import how_it_ended
 from resp_kv.config import addresses
 from resp_kv.resp.info import fields_of_info
@@ -33,8 +33,6 @@ from resp_kv.shell import new_cluster
 from resp_kv.shell.host import written
 from resp_kv.shell.sizing.limits import NODE_COUNT_VARIABLE
 
-# -P: what lies in the folder one stands in, such as a source checkout, is not what is installed.
-PROGRAM = (sys.executable, "-P", "-m", "resp_kv", "serve")
 ADDRESS = "127.0.0.1"
 ASK_S = 2.0
 

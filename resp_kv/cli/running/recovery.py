@@ -6,11 +6,10 @@ from pathlib import Path
 from cluster.placement.document import DOCUMENT_FILE, Document, from_json
 from cluster.topology.changes import Refused, recovered
 from resp_kv.cli.asking import Connection, NoAnswer, Unsupported
-from resp_kv.cli.connecting.causes import Rejected
-from resp_kv.cli.connecting.tls_ports import INFO, NODE_ID, field
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.failure import Failure, Rejected
 from resp_kv.cli.files.data_folders import unused
 from resp_kv.cli.output import tell
+from resp_kv.resp.info import fields_of_info
 from resp_kv.shell.durable_file import read_file, replace_file
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 
@@ -61,13 +60,12 @@ def id_at(address: str, password: str) -> str | None:
     Raises Failure if a server answers there, but does not say who it is."""
     try:
         with Connection(address, password, ASK_S) as node:
-            found = field(NODE_ID, node.ask(*INFO))
+            return fields_of_info(node.ask("INFO", "resp_kv")).get("node_id")
     except (NoAnswer, Unsupported):
         return None
     except Rejected as failure:
         raise Failure(f"{address} is running, unless another server has its address now: {failure}. Nothing "
                       "was changed") from None
-    return found or None
 
 
 def address_of(document: Document, number: int) -> str:

@@ -8,8 +8,7 @@ import sys
 import time
 
 from resp_kv.cli.asking import Connection
-from resp_kv.cli.connecting.causes import Rejected
-from resp_kv.cli.failure import Failure, complain
+from resp_kv.cli.failure import Failure, Rejected, complain
 from resp_kv.cli.output import say
 from resp_kv.cli.running.status import ASK_S, ATTENTION, Sight, age, look
 from resp_kv.printable import size

@@ -7,8 +7,7 @@ same command line: so whatever version is installed by then.
 import time
 
 from resp_kv.cli.asking import Connection, LoginRefused, MissingRight, NoAnswer, Unsupported
-from resp_kv.cli.connecting.causes import Rejected
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.failure import Failure, Rejected
 from resp_kv.cli.output import progress, tell
 from resp_kv.cli.running.status import Sight, info_of, is_joining, look
 from resp_kv.cli.running.upgrade import next_step

@@ -13,8 +13,7 @@ from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from resp_kv.cli.asking import Connection, MissingRight, NoAnswer, Unsupported, not_ours
-from resp_kv.cli.connecting.causes import Rejected
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.failure import Failure, Rejected
 from resp_kv.cli.output import console, escape, print_table, say
 from resp_kv.cli.running.advice import NO_NODE, Adviser
 from resp_kv.cli.running.centres import Centre, centres_in, show_centres

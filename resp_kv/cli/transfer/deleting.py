@@ -4,10 +4,11 @@ from collections.abc import Callable, Iterable, Sequence
 
 from redis import ResponseError
 
+from resp_kv.cli.connecting.links import fields
 from resp_kv.cli.transfer.batches import BATCH_BYTES, BATCH_KEYS, scan
 from resp_kv.cli.transfer.interrupts import uninterrupted
 from resp_kv.cli.transfer.pipeline import Pipeline
-from resp_kv.cli.transfer.servers import Server, fields, is_unknown_command
+from resp_kv.cli.transfer.servers import Server, is_unknown_command
 from resp_kv.cli.transfer.totals import Outcome, Result, Totals
 from resp_kv.rdb.content import batched
 

@@ -4,9 +4,10 @@ from collections.abc import Sequence
 
 from redis import ResponseError
 
+from resp_kv.cli.connecting.links import fields
 from resp_kv.cli.output import escape
 from resp_kv.cli.transfer.interrupts import uninterrupted
-from resp_kv.cli.transfer.servers import Server, fields, is_unknown_command
+from resp_kv.cli.transfer.servers import Server, is_unknown_command
 from resp_kv.cli.transfer.totals import NAME_BYTES_SHOWN, Totals
 
 

@@ -13,7 +13,8 @@ from redis import RedisError, ResponseError
 from redis.crc import key_slot
 from redis.exceptions import MovedError
 
-from resp_kv.cli.transfer.servers import Address, Server
+from resp_kv.cli.transfer.servers import Server
+from resp_kv.config.addresses import Address
 
 Command = tuple[str | bytes | int, ...]
 

@@ -12,10 +12,10 @@ from redis import ResponseError
 from redis.exceptions import NoPermissionError
 
 from cluster.collections.document import Document
+from resp_kv.cli.connecting.links import fields
 from resp_kv.cli.transfer.contents import replies
 from resp_kv.cli.transfer.dumps import read_dumps
 from resp_kv.cli.transfer.pipeline import Command, Pipeline
-from resp_kv.cli.transfer.servers import fields
 from resp_kv.cli.transfer.values import Value, canonical_text, document_payload, string_payload
 from resp_kv.errors import CommandError
 from resp_kv.rdb.content import ITEM_BYTES, Content, in_memory

@@ -8,8 +8,9 @@ from contextlib import suppress
 
 from redis import ResponseError
 
+from resp_kv.cli.connecting.links import fields
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.transfer.servers import Server, fields
+from resp_kv.cli.transfer.servers import Server
 
 
 def check_distinct(source: Server, target: Server) -> None:

@@ -11,7 +11,6 @@ from typing import Any
 
 from redis import (
     AuthenticationError,
-    Connection,
     ConnectionPool,
     Redis,
     RedisError,
@@ -22,20 +21,18 @@ from redis.exceptions import AskError, NoPermissionError
 
 from resp_kv.cli.connecting import environment
 from resp_kv.cli.connecting.by_url import TLS_OPTIONS, Members, cause_of, choose_login, options_in
-from resp_kv.cli.connecting.releases import check_release
+from resp_kv.cli.connecting.links import exchange, fields, log_in
 from resp_kv.cli.connecting.urls import PERCENT_ENCODING
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.transfer.urls import database_in, shown
-from resp_kv.config.sentinel import TOOL_NAME
+from resp_kv.config.addresses import Address
 from resp_kv.rdb.versions import REDIS_VERSIONS
-
-Address = tuple[str, int]
 
 FAR_APART = ("a", "b")           # slots 15495 and 3300
 CLOCK_TOLERANCE_MS = 1000
 RDB_VERSIONS = (((7, 4), 12), ((7, 2), 11), ((7, 0), 10), ((), 9))     # by the first release that reads each
 # RESP2, because Redis before 6.0 speaks nothing else.
-DEFAULTS = {"socket_timeout": 60, "protocol": 2}
+FIXED = {"protocol": 2, "decode_responses": False}
 
 
 class Server:
@@ -49,18 +46,18 @@ class Server:
         options: dict[str, Any] = {}
         try:
             options = tls_checks(url) | options_in(url)
-            self.options = DEFAULTS | tls_files(url) | options | {"decode_responses": False}
+            self.options = {"socket_timeout": 60} | tls_files(url) | options | FIXED
             self.options |= choose_login(self.options, is_source=is_source)
             self.members = Members(self.options)
             self.client = self.client_of(self.database or 0)
             self.client.ping()
             if self.is_resp_kv:
-                check_release(self.name, str(self.description["resp_kv_version"]))
-                if is_tls(url):
-                    self.members.learn_tls_ports()
                 self.members.options["redis_connect_func"] = log_in_as_tool
                 self.client.connection_pool.disconnect()
                 self.client = self.client_of(self.database or 0)
+                self.client.ping()         # the login checks the release
+                if is_tls(url):
+                    self.members.learn_tls_ports()
         except (RedisError, OSError, ValueError, TypeError) as error:
             is_refused = isinstance(error, AuthenticationError) and "password" in options
             raise Failure(f"cannot reach {self.name}: {cause_of(error, self.options)}"
@@ -68,9 +65,11 @@ class Server:
 
     def pool_of(self, database: int, address: Address | None = None, **more: Any) -> ConnectionPool:
         """Return connections to this server, or with the same login to the node at `address`."""
+        return ConnectionPool(**self.options_of(database, address, **more))
+
+    def options_of(self, database: int, address: Address | None = None, **more: Any) -> dict[str, Any]:
         options = self.members.options if address is None else self.members.options_for(address)
-        options = options | more | {"db": database}
-        return ConnectionPool(**options)
+        return options | more | {"db": database}
 
     def client_of(self, database: int, address: Address | None = None, **more: Any) -> Any:
         return Redis(connection_pool=self.pool_of(database, address, **more))
@@ -221,29 +220,21 @@ def tls_checks(url: str) -> dict[str, Any]:
     return {option: [ssl.VERIFY_X509_STRICT]} if is_tls(url) and is_known else {}
 
 
-def log_in_as_tool(connection: Connection) -> None:
-    """Its commands then stay out of the slow ones in `doctor` and the console, and its reads count neither
-    as a use of a key nor for a cache's hit ratio. HELLO needs no right."""
-    link: Any = connection
-    link.on_connect()
-    link.send_command("HELLO", link.protocol, "SETNAME", TOOL_NAME)
-    link.read_response()
-    link.send_command("CLIENT", "NO-TOUCH", "ON")
+def log_in_as_tool(link: Any) -> None:
+    """Its reads then count neither as a use of a key nor for a cache's hit ratio."""
+    log_in(link)
     with suppress(ResponseError):          # its user may lack the right
-        link.read_response()
+        exchange(link, "CLIENT", "NO-TOUCH", "ON")
 
 
-def ask_for_share(connection: Connection) -> None:
+def ask_for_share(link: Any) -> None:
     """Log in as a tool and read the map of slots, after which resp-kv shows the node's share at any port,
     whatever `cluster-scan` says. With a library name of its own, the nodes keep its map apart from those of
     redis-py clients on this host."""
-    link: Any = connection
     log_in_as_tool(link)
-    link.send_command("CLIENT", "SETINFO", "LIB-NAME", "resp-kv")
     with suppress(ResponseError):          # its user may lack the right
-        link.read_response()
-    link.send_command("CLUSTER", "SLOTS")
-    link.read_response()
+        exchange(link, "CLIENT", "SETINFO", "LIB-NAME", "resp-kv")
+    exchange(link, "CLUSTER", "SLOTS")
 
 
 def is_whole(client: Any) -> bool:
@@ -252,11 +243,6 @@ def is_whole(client: Any) -> bool:
         client.readonly()
     first, second = [fields(client.execute_command("KV.WHERE", key))[b"partition"] for key in FAR_APART]
     return bool(first == second)
-
-
-def fields(reply: Any) -> dict[bytes, Any]:
-    """Return a map, which RESP2 sends as a list."""
-    return reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2]))
 
 
 def is_unknown_command(reply: object) -> bool:

@@ -21,6 +21,7 @@ from resp_kv.config.addresses import (
     cluster_client_port,
     is_loopback,
     plain_address,
+    split_address,
 )
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 
@@ -28,8 +29,7 @@ WILDCARDS = (ANY_IPV4, ANY_IPV6)
 
 
 def seeds_of(config: Any) -> list[tuple[str, int]]:
-    return [(host.strip("[]"), int(port)) for host, _, port in (
-        seed.rpartition(":") for seed in config.get("cluster-seeds"))]
+    return list(map(split_address, config.get("cluster-seeds")))
 
 
 def announced_ip(config: Any) -> str:

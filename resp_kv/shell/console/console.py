@@ -28,7 +28,9 @@ from pathlib import Path
 
 from aiohttp import BasicAuth, web
 from aiohttp.http import HttpProcessingError
+from redis import RedisError
 
+from resp_kv.config.addresses import split_address
 from resp_kv.printable import printable
 from resp_kv.shell.console.resolving import Choice, keep
 from resp_kv.shell.console.talk import Form, LoginNeeded, ask
@@ -147,7 +149,7 @@ class Console:
             return await ask(reader, writer, login, commands, form)
         except LoginNeeded:
             raise web.HTTPUnauthorized(headers=LOG_IN, text="log in with a user of the node\n") from None
-        except (OSError, EOFError, TimeoutError, ValueError) as error:
+        except (RedisError, OSError, EOFError, ValueError) as error:
             text = printable(f"{node or 'the node'} does not answer: {str(error) or 'timed out'}")
             raise web.HTTPBadGateway(text=text + "\n") from None
         finally:
@@ -163,8 +165,7 @@ class Console:
             return await asyncio.open_connection(sock=ours)
         if node not in self.members():
             raise web.HTTPForbidden(text=f"{printable(node)} is no member of the cluster\n")
-        host, _, port = node.rpartition(":")
-        return await asyncio.wait_for(asyncio.open_connection(host.strip("[]"), int(port), ssl=self.tls()), 2)
+        return await asyncio.wait_for(asyncio.open_connection(*split_address(node), ssl=self.tls()), 2)
 
 
 async def question_of(request, parse, example):

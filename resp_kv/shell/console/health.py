@@ -11,6 +11,8 @@ from collections.abc import Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+from resp_kv.config.addresses import split_address
+
 ANSWER_S = 2.0                     # for each step at a member, so that a frozen one hardly delays the page
 CHECKS_AT_ONCE = 4
 
@@ -46,8 +48,7 @@ class Health:
                 return ours
             if address not in members:
                 raise PermissionError("it is no member of the cluster")
-            host, _, port = address.rpartition(":")
-            sock = socket.create_connection((host.strip("[]"), int(port)), ANSWER_S)
+            sock = socket.create_connection(split_address(address), ANSWER_S)
             return tls.wrap_socket(sock) if tls else sock
 
         return await loop.run_in_executor(self.threads, self.check, at, dial, login)

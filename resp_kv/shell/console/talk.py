@@ -7,10 +7,14 @@ import asyncio
 import codecs
 import enum
 import math
-from collections.abc import Callable
+from types import SimpleNamespace
 from typing import Any
 
+from redis import ResponseError
+from redis._parsers import Encoder, _AsyncRESP3Parser
+
 from resp_kv.config.sentinel import TOOL_NAME
+from resp_kv.resp.encoding import encoded_commands
 
 ANSWER_S = 10.0
 BULK_BYTES_MAX = 16 << 20
@@ -18,21 +22,8 @@ START_BYTES, SKIP_BYTES = 8 << 10, 64 << 10
 EXACT_INTEGER_MAX = 2**53
 
 
-def double(text):
-    """JSON has no number for an infinite score."""
-    return float(text) if math.isfinite(float(text)) else text
-
-
-ATOMS: dict[bytes, Callable[[str], Any]] = {
-    b"+": str, b":": int, b",": double, b"(": str, b"#": "t".__eq__, b"_": lambda text: None}
-
-
 class LoginNeeded(Exception):
     """Or another one; the text is the node's."""
-
-
-class Refused(str):
-    """An error reply."""
 
 
 class Form(enum.Enum):
@@ -45,58 +36,69 @@ class Form(enum.Enum):
     SHORTENED = enum.auto()
 
 
+class Start(bytes):
+    """The first bytes of a string of this `length`."""
+
+    length: int
+
+
+class Replies(_AsyncRESP3Parser):
+    """redis-py's parser. It keeps the whole text of errors, and no more of a string than the form allows."""
+
+    EXCEPTION_CLASSES = {}
+
+    def __init__(self, reader: asyncio.StreamReader, form: Form) -> None:
+        super().__init__(SKIP_BYTES)
+        self.form = form
+        self.on_connect(SimpleNamespace(_reader=reader, encoder=Encoder("utf-8", "strict", False)))
+
+    async def answer(self) -> dict[str, Any]:
+        reply = await self.read_response(push_request=True)
+        return {"error" if isinstance(reply, ResponseError) else "value": as_json(reply, self.form)}
+
+    async def _read(self, length: int) -> bytes:
+        if self.form is Form.BOUNDED and length > BULK_BYTES_MAX:
+            raise EOFError("a reply is too long for a browser")
+        if self.form is not Form.SHORTENED or length <= START_BYTES:
+            return await super()._read(length)
+        start = Start(await self._stream.readexactly(START_BYTES))
+        start.length = length
+        for left in range(length + 2 - START_BYTES, 0, -SKIP_BYTES):
+            await self._stream.readexactly(min(left, SKIP_BYTES))
+        return start
+
+
 async def ask(reader, writer, login, commands, form=Form.BOUNDED):
     """The replies to [[word, ...], ...] over a new connection: {"value": ...} or {"error": ...} of each.
-    `login`: (user, password) or None. Raises LoginNeeded, OSError, TimeoutError, EOFError."""
-    hello = ["HELLO", "3", *(("AUTH", *login) if login else ()), "SETNAME", TOOL_NAME]
-    writer.write(encoded(hello))
+    `login`: (user, password) or None. Raises LoginNeeded, RedisError, OSError, TimeoutError, EOFError."""
+    replies = Replies(reader, form)
+    writer.write(encoded([["HELLO", "3", *(("AUTH", *login) if login else ()), "SETNAME", TOOL_NAME]]))
     async with asyncio.timeout(ANSWER_S):
-        answer = await reply(reader, form)
-        if isinstance(answer, Refused):
-            raise LoginNeeded(answer)
+        if "error" in (hello := await replies.answer()):
+            raise LoginNeeded(hello["error"])
         # Not sooner: behind a refused login they would run as the default user.
-        writer.write(b"".join(map(encoded, commands)))
-        return [shown(await reply(reader, form)) for _ in commands]
+        writer.write(encoded(commands))
+        return [await replies.answer() for _ in commands]
 
 
-def encoded(words):
-    texts = [str(word).encode("utf-8", "surrogateescape") for word in words]
-    return b"*%d\r\n" % len(texts) + b"".join([b"$%d\r\n%b\r\n" % (len(text), text) for text in texts])
+def encoded(commands):
+    return encoded_commands([[str(word).encode("utf-8", "surrogateescape") for word in words]
+                             for words in commands])
 
 
-def shown(answer):
-    return {"error": answer} if isinstance(answer, Refused) else {"value": answer}
-
-
-async def start_of(reader: asyncio.StreamReader, count: int) -> dict[str, str | int]:
-    """Read a long string, and keep only its start, without a character that the cut would divide."""
-    decoder = codecs.getincrementaldecoder("utf-8")("surrogateescape")
-    start = decoder.decode(await reader.readexactly(START_BYTES))
-    for left in range(count + 2 - START_BYTES, 0, -SKIP_BYTES):
-        await reader.readexactly(min(left, SKIP_BYTES))
-    return {"start": start, "bytes": count}
-
-
-async def reply(reader, form) -> Any:
-    line = (await reader.readuntil(b"\r\n"))[:-2]
-    kind, text = line[:1], line[1:].decode("utf-8", "surrogateescape")
-    if kind == b"-":
-        return Refused(text)
-    if kind == b":" and form is Form.SHORTENED and abs(int(text)) > EXACT_INTEGER_MAX:
-        return text
-    if kind in ATOMS:
-        return ATOMS[kind](text)
-    count = int(text)
-    if kind == b"$" and form is Form.SHORTENED and count > START_BYTES:
-        return await start_of(reader, count)
-    if kind in (b"$", b"=", b"!"):
-        if count > BULK_BYTES_MAX and form is not Form.WHOLE:
-            raise EOFError("a reply is too long for a browser")
-        bulk = None if count < 0 else (await reader.readexactly(count + 2))[:-2].decode(
-            "utf-8", "surrogateescape")
-        return Refused(bulk) if kind == b"!" else bulk
-    if kind == b"%":
-        return {str(await reply(reader, form)): await reply(reader, form) for _ in range(count)}
-    if kind in (b"*", b"~", b">"):
-        return None if count < 0 else [await reply(reader, form) for _ in range(count)]
-    raise EOFError(f"a reply that begins with {kind!r}")
+def as_json(reply: Any, form: Form) -> Any:
+    match reply:
+        case Start():            # without a character that the cut has divided
+            decoder = codecs.getincrementaldecoder("utf-8")("surrogateescape")
+            return {"start": decoder.decode(reply), "bytes": reply.length}
+        case bytes():
+            return reply.decode("utf-8", "surrogateescape")
+        case dict():
+            return {str(as_json(name, form)): as_json(value, form) for name, value in reply.items()}
+        case list():
+            return [as_json(each, form) for each in reply]
+        case float() if not math.isfinite(reply):      # JSON has no number for an infinite score
+            return str(reply)
+        case int() if form is Form.SHORTENED and abs(reply) > EXACT_INTEGER_MAX:
+            return str(reply)
+    return str(reply) if isinstance(reply, ResponseError) else reply

@@ -3,7 +3,7 @@
 from typing import Any
 
 from cluster.collections.stream import ID, UNKNOWN
-from resp_kv.cli.transfer.servers import fields
+from resp_kv.cli.connecting.links import fields
 from resp_kv.rdb.hashes import Field
 from resp_kv.rdb.stream_state import (
     NOBODY,

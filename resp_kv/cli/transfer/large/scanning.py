@@ -9,12 +9,13 @@ from functools import partial
 from typing import Any
 
 from cluster.collections.stream import ID, LEAST
+from resp_kv.cli.connecting.links import fields
 from resp_kv.cli.transfer.contents import replies
 from resp_kv.cli.transfer.dumps import read_dumps
 from resp_kv.cli.transfer.large.lists import list_items
 from resp_kv.cli.transfer.large.pages import Pager
 from resp_kv.cli.transfer.pipeline import Command, Pipeline
-from resp_kv.cli.transfer.servers import CLOCK_TOLERANCE_MS, fields
+from resp_kv.cli.transfer.servers import CLOCK_TOLERANCE_MS
 from resp_kv.cli.transfer.values import Value
 from resp_kv.rdb.content import PORTION_ITEMS, Changed, Content, Unreadable
 from resp_kv.rdb.stream_state import Group, StreamState

@@ -34,8 +34,9 @@ from resp_kv.cli.transfer.follow.source.shards import ASK_TIMEOUT_S, Facts, Sour
 from resp_kv.cli.transfer.follow.source.spool import Spool
 from resp_kv.cli.transfer.follow.source.timeline import Timeline
 from resp_kv.cli.transfer.pipeline import Pipeline
-from resp_kv.cli.transfer.servers import Address, local_ms
+from resp_kv.cli.transfer.servers import local_ms
 from resp_kv.cli.transfer.wire import LinkLost, Wire
+from resp_kv.config.addresses import Address
 
 ACK_PERIOD_S, SAMPLE_PERIOD_S, RECONNECT_S = 1.0, 0.1, 0.2
 VISIT_PERIOD_S = 5               # a source that we must stay away from is asked for its stream so rarely

@@ -16,10 +16,11 @@ from typing import Any
 
 from redis import ResponseError
 
+from resp_kv.cli.connecting.links import exchange
 from resp_kv.cli.output import escape
 from resp_kv.cli.transfer.follow.source.shards import Facts, facts_in
 from resp_kv.cli.transfer.follow.status import warn
-from resp_kv.cli.transfer.servers import Address
+from resp_kv.config.addresses import Address
 
 ANNOUNCED_PORT = 65_536          # no port is so high, so Sentinel does not add us to its replicas
 # The source may replicate these as DEL, UNLINK or HDEL, like an expiry.
@@ -102,7 +103,7 @@ def end_lone_failover(connection: Any, facts: Facts) -> str:
     if not is_waiting or not all(map(is_import, replicas(facts))):
         return ""
     try:
-        ask(connection, "FAILOVER", "ABORT")
+        exchange(connection, "FAILOVER", "ABORT")
     except ResponseError:
         return FAILOVER_HANGS
     warn("the source's FAILOVER was aborted, since it has no real replica")
@@ -120,7 +121,7 @@ def shortage(connection: Any, facts: Facts) -> str:
 def replicas_wanted(connection: Any) -> int:
     """INFO tells only that the source wants at least one."""
     with suppress(ResponseError):
-        return int(ask(connection, "CONFIG", "GET", "min-replicas-to-write")[1])
+        return int(exchange(connection, "CONFIG", "GET", "min-replicas-to-write")[1])
     return 1
 
 
@@ -135,9 +136,4 @@ def is_import(replica: Facts) -> bool:
 
 
 def info(connection: Any, section: str) -> Facts:
-    return facts_in(ask(connection, "INFO", section))
-
-
-def ask(connection: Any, *words: str) -> Any:
-    connection.send_command(*words)
-    return connection.read_response()
+    return facts_in(exchange(connection, "INFO", section))

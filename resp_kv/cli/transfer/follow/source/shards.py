@@ -7,10 +7,12 @@ from typing import Any
 
 from redis import RedisError, ResponseError
 
+from resp_kv.cli.connecting.links import ask_once
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape
 from resp_kv.cli.transfer.follow.errors import WITHOUT_FOLLOWING
-from resp_kv.cli.transfer.servers import Address, Server
+from resp_kv.cli.transfer.servers import Server
+from resp_kv.config.addresses import Address
 from resp_kv.resp.info import fields_of_info
 
 RIGHTS = "+psync +replconf +info +ping"
@@ -107,13 +109,7 @@ class Source:
         return facts_in(self.ask(address, "INFO", section))
 
     def ask(self, address: Address | None, *words: str | bytes) -> Any:
-        pool = self.server.pool_of(0, address, socket_timeout=ASK_TIMEOUT_S)
-        connection: Any = pool.make_connection()
-        try:
-            connection.send_command(*words)
-            return connection.read_response()
-        finally:
-            connection.disconnect()
+        return ask_once(self.server.options_of(0, address, socket_timeout=ASK_TIMEOUT_S), *words)
 
 
 def facts_in(text: bytes) -> Facts:

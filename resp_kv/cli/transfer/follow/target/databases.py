@@ -8,6 +8,7 @@ from typing import Any
 from redis import ResponseError, TimeoutError
 from redis.crc import REDIS_CLUSTER_HASH_SLOTS
 
+from resp_kv.cli.connecting.links import fields
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape
 from resp_kv.cli.transfer.follow.errors import START_ANEW, Refused
@@ -18,7 +19,6 @@ from resp_kv.cli.transfer.follow.target.journal import Journal
 from resp_kv.cli.transfer.follow.target.lanes import BATCH_BYTES, COMMAND_BYTES_MAX, Lanes
 from resp_kv.cli.transfer.follow.target.lease import Lease
 from resp_kv.cli.transfer.follow.target.nodes import Nodes
-from resp_kv.cli.transfer.servers import fields
 from resp_kv.cli.transfer.totals import NAME_BYTES_SHOWN, Totals
 from resp_kv.cli.transfer.values import Value
 from resp_kv.cli.transfer.writing import Restore, prepare, write

@@ -9,13 +9,15 @@ from typing import Any, TypeVar
 from redis import AuthenticationError, RedisError, ResponseError
 from redis.exceptions import NoScriptError
 
+from resp_kv.cli.connecting.links import exchange, fields
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape
 from resp_kv.cli.transfer.follow.target.keys import RECORD
 from resp_kv.cli.transfer.follow.target.scripts import Script
 from resp_kv.cli.transfer.large.retries import is_transient
 from resp_kv.cli.transfer.pipeline import Command, Pipeline
-from resp_kv.cli.transfer.servers import Address, Server, fields, is_whole, log_in_as_tool
+from resp_kv.cli.transfer.servers import Server, is_whole, log_in_as_tool
+from resp_kv.config.addresses import Address, split_address
 
 T = TypeVar("T")
 
@@ -132,8 +134,7 @@ def other_nodes(server: Server) -> list[Address]:
     """Return none if the target's user may not ask."""
     with suppress(ResponseError):
         rows = map(fields, server.client.execute_command("KV.NODES"))
-        places = [row[b"address"].decode().rpartition(":") for row in rows if row[b"myself"] != b"yes"]
-        return [(host.strip("[]"), int(port)) for host, _, port in places if port.isdecimal()]
+        return [split_address(row[b"address"].decode()) for row in rows if row[b"myself"] != b"yes"]
     return []
 
 
@@ -141,11 +142,9 @@ def use_quorums(connection: Any) -> None:
     """Log in, and choose levels at which scripts are serializable, whatever the node's defaults are."""
     log_in_as_tool(connection)
     try:
-        connection.send_command("KV.CONSISTENCY")
-        level = fields(connection.read_response())[b"WRITE"].upper()
-        connection.send_command("KV.CONSISTENCY", "READ", "QUORUM",
-                                "WRITE", level if level in STRONGER_LEVELS else "QUORUM")
-        connection.read_response()
+        level = fields(exchange(connection, "KV.CONSISTENCY"))[b"WRITE"].upper()
+        exchange(connection, "KV.CONSISTENCY", "READ", "QUORUM",
+                 "WRITE", level if level in STRONGER_LEVELS else "QUORUM")
     except ResponseError as error:
         if may_pass(error):
             raise

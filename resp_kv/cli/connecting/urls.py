@@ -6,22 +6,21 @@ The login ends at the last @ before the first /, ? or #. So a password may conta
 with one of those three it would be cut, and its beginning taken for a host and a port. An @ that comes later
 shows this, and the URL is refused. Since any part of a refused URL may be a password, no error repeats it.
 
-Libraries get the URL without its login, because their errors quote what they cannot parse.
+Libraries get the URL without its login, because their errors quote what they cannot parse. That includes
+urlsplit, which also refuses a [ in a password.
 """
 
 import os
 import re
 from typing import NamedTuple
-from urllib.parse import unquote_to_bytes
+from urllib.parse import unquote_to_bytes, urlsplit
 
 from resp_kv.cli.failure import UsageFailure
 from resp_kv.cli.output import escape
-from resp_kv.config.addresses import PORT_MAX
 
 PERCENT_ENCODING = ("In a URL, special characters of a password need percent-encoding, such as %2F for /, "
                     "%23 for #, %3F for ?, %40 for @, %26 for & and %25 for %")
 URL = re.compile(r"([a-z][\w+.-]*)://(?:([^/?#]*)@)?([^/?#]*)(.*)", re.IGNORECASE)
-ADDRESS = re.compile(r"(?:\[[^\[\]]*\]|[^:\[\]]*)(?::([0-9]{0,5}))?")
 IGNORED = re.compile(r"\A[\0- ]+|[\t\r\n]")            # as by urllib
 PASSWORD_OPTION = re.compile(r"(?<=password=)[^&]*")
 # Options of redis-py: those whose values may contain an @, and all that may follow a password.
@@ -70,9 +69,10 @@ def split_url(text: str) -> Url:
     if has_stray_at(url) or has_cut_option(url):
         raise UsageFailure(
             f"it is not clear where the password of a {url.scheme}:// URL ends. {PERCENT_ENCODING}")
-    place = ADDRESS.fullmatch(url.address)
-    if place is None or int(place[1] or 0) > PORT_MAX:
-        raise UsageFailure(f"a {url.scheme}:// URL has no valid HOST:PORT. {PERCENT_ENCODING}")
+    try:
+        _ = urlsplit(url.without_login).port
+    except ValueError:
+        raise UsageFailure(f"a {url.scheme}:// URL has no valid HOST:PORT. {PERCENT_ENCODING}") from None
     return url
 
 

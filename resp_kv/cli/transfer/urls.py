@@ -21,10 +21,7 @@ def shown(url: str) -> str:
 
 def database_in(url: str) -> int | None:
     """Return the database that the URL names, or None. Raises Failure if that is not clear."""
-    try:
-        parts = urlsplit(split_url(url).without_login)
-    except ValueError as error:
-        raise UsageFailure(f"{shown(url)} is not a valid URL: {error}") from None
+    parts = urlsplit(split_url(url).without_login)
     words = parse_qs(parts.query, keep_blank_values=True).get("db", [])
     if parts.scheme != "unix" and parts.path.strip("/"):
         words.append(parts.path.strip("/"))

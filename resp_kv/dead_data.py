@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from resp_kv.printable import size
+from rich.filesize import decimal as size
 
 KINDS = {
     "tombstones": "tombstones and markers",

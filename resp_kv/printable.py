@@ -28,12 +28,3 @@ def _escape_sequence(letter: str) -> str:
     if ord(letter) in UNDECODED_BYTES:
         return f"\\x{ord(letter) - SURROGATE_OFFSET:02x}"
     return letter.encode("unicode_escape").decode("ascii")
-
-
-def size(count: float, form: str = ".0f") -> str:
-    """Return a number of bytes as people read it. `form` is the format of the number below a terabyte."""
-    for unit in ("bytes", "KB", "MB", "GB"):
-        if count < 999.5:
-            return f"{count:{form}} {unit}"
-        count /= 1000
-    return f"{count:,.2f} TB"

@@ -7,6 +7,7 @@ shell/console/page/key_text.js.
 """
 
 import re
+from typing import Any
 
 from resp_kv.printable import printable
 
@@ -25,6 +26,17 @@ def key_text(key: bytes) -> str:
         following = (text.encode() + following)[:len(r"U0010ffff")]
         texts.append(text)
     return "".join(reversed(texts))
+
+
+def as_text(reply: Any, dash: str = "-") -> Any:
+    """Return a reply with printable text for its bytes, and `dash` between the words of its fields' names."""
+    if isinstance(reply, dict):
+        return {name.decode().replace("-", dash):
+                key_text(each) if name == b"key" and each else as_text(each, dash)
+                for name, each in reply.items()}
+    if isinstance(reply, list):
+        return [as_text(each, dash) for each in reply]
+    return printable(reply) if isinstance(reply, bytes) else reply
 
 
 def letter_text(letter: str, *, is_at_end: bool) -> str:

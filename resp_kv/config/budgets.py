@@ -84,12 +84,12 @@ def size(values: Mapping[str, Any], system: SystemLimit) -> Sizing:
     limit_bytes, source = values[MAXMEMORY] // system.processes, MAXMEMORY
     warnings = []
     if 0 < system.ceiling_bytes < limit_bytes:
-        warnings.append(f"maxmemory gives this node {megabytes(limit_bytes)} but {SOURCES[system.source]} "
-                        f"leaves it {megabytes(system.ceiling_bytes)} at most and counts instead")
+        warnings.append(f"maxmemory gives this node {in_mb(limit_bytes)} but {SOURCES[system.source]} "
+                        f"leaves it {in_mb(system.ceiling_bytes)} at most and counts instead")
         limit_bytes = 0
     elif 0 < system.ceiling_bytes < MARGIN * limit_bytes:
-        warnings.append(f"maxmemory gives this node {megabytes(limit_bytes)} and peaks may take a quarter "
-                        f"more but {SOURCES[system.source]} leaves it {megabytes(system.ceiling_bytes)} at "
+        warnings.append(f"maxmemory gives this node {in_mb(limit_bytes)} and peaks may take a quarter "
+                        f"more but {SOURCES[system.source]} leaves it {in_mb(system.ceiling_bytes)} at "
                         "most. Lower maxmemory or remove it")
     if not limit_bytes:
         limit_bytes, source = system.default_bytes, system.source
@@ -128,8 +128,9 @@ def why_bound_too_small(values: Mapping[str, Any], processes: int) -> str:
             f"and its reserve, and {who} at least {processes * EVICTION_BYTES_MIN // MIB}mb")
 
 
-def megabytes(count: int) -> str:
-    return f"{count / MIB:.0f} MB"
+def in_mb(count: int) -> str:
+    """Return a size as a directive takes it, where 1mb is 1024 * 1024 bytes."""
+    return f"{count / MIB:.0f}mb"
 
 
 def _budgets(values: Mapping[str, Any], limit_bytes: int) -> dict[str, int]:
@@ -148,17 +149,17 @@ def _budgets(values: Mapping[str, Any], limit_bytes: int) -> dict[str, int]:
 
 def _excesses(values: Mapping[str, Any], limit_bytes: int, source: str) -> Iterator[str]:
     least_bytes = CLUSTER_NODE_LIMIT_MIN if values["cluster-enabled"] else SINGLE_NODE_LIMIT_MIN
-    has = f"{source} gives this node {megabytes(limit_bytes)}"
+    has = f"{source} gives this node {in_mb(limit_bytes)}"
     if limit_bytes < least_bytes:
-        yield f"{has} but it may need {megabytes(least_bytes)} under load. Raise that limit"
+        yield f"{has} but it may need {in_mb(least_bytes)} under load. Raise that limit"
     explicit, room = _explicit(values), max(0, limit_bytes - _fixed_bytes(values))
     if sum(explicit.values()) > room:
-        named = " + ".join(f"{name} {megabytes(count)}" for name, count in explicit.items())
-        yield (f"{has} of which {megabytes(room)} are left for budgets but {named} exceeds that. "
+        named = " + ".join(f"{name} {in_mb(count)}" for name, count in explicit.items())
+        yield (f"{has} of which {in_mb(room)} are left for budgets but {named} exceeds that. "
                f"Set {'them' if len(explicit) > 1 else 'it'} to auto")
     for name in BYTE_CAPS:
         if (values[name] or 0) > limit_bytes:
-            yield f"{has} but {name} {megabytes(values[name])} exceeds that. Set it to auto"
+            yield f"{has} but {name} {in_mb(values[name])} exceeds that. Set it to auto"
 
 
 def _explicit(values: Mapping[str, Any]) -> dict[str, int]:

@@ -55,7 +55,7 @@ def test_the_start_and_doctor_name_what_exceeds_maxmemory(make_node):
     node = make_node("--maxmemory", "256mb", "--maxmemory-policy", "allkeys-lru", "--memtable-bytes", "512mb")
     client = node.client()
     assert "To bound a cache on disk, set eviction-databases" in node.log
-    assert all("memtable-bytes 512 MB exceeds" in said for said in (node.log, doctor(node)))
+    assert all("memtable-bytes 512mb exceeds" in said for said in (node.log, doctor(node)))
     client.config_set("memtable-bytes", "auto")
     info = client.info("memory")
     assert [info[name] for name in ("maxmemory", "maxmemory_policy", "memory_limit", "memory_warnings")] == [

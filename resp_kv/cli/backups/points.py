@@ -12,6 +12,8 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import Any, NamedTuple
 
+from rich.filesize import decimal as size
+
 from resp_kv.cli.backups.manifest import (
     Backup,
     Node,
@@ -23,7 +25,6 @@ from resp_kv.cli.backups.periods import Period, period_ending_with, predecessors
 from resp_kv.cli.backups.target import Target, bytes_of
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape, tell
-from resp_kv.printable import size
 
 
 class Point(NamedTuple):

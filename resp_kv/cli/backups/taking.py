@@ -12,6 +12,8 @@ import time
 from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
 from datetime import UTC, datetime
 
+from rich.filesize import decimal as size
+
 from resp_kv.cli.asking import NoAnswer
 from resp_kv.cli.backups.claim import Claim
 from resp_kv.cli.backups.manifest import absent_from, facts_about, newest, shortfall, up_to_complete
@@ -21,7 +23,6 @@ from resp_kv.cli.backups.target import Target, bytes_of, same_source
 from resp_kv.cli.backups.uploads import abort_abandoned
 from resp_kv.cli.failure import Failure, complain
 from resp_kv.cli.output import progress, tell
-from resp_kv.printable import size
 
 DAMAGED, TRIES = " is damaged at byte ", 4
 PROBE_EVERY_S = 5.0

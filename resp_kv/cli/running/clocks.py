@@ -6,6 +6,8 @@ the rules.
 
 from collections.abc import Iterator, Mapping
 
+from humanize import naturaldelta
+
 from cluster.members.clock_jumps import STEADY_MS
 
 Told = Mapping[str, Mapping[str, str]]
@@ -68,9 +70,7 @@ def drift_ms_of(info: Mapping[str, str]) -> int:
 
 
 def offset(lead_ms: int) -> str:
-    """Return words such as "5400000 ms (1.5 h) ahead of"."""
+    """Return words such as "7200000 ms (2 hours) ahead of"."""
     size_ms = abs(lead_ms)
-    rounded = next((f" ({size_ms / unit_ms:.1f} {unit})"
-                    for unit, unit_ms in (("d", 86_400_000), ("h", 3_600_000), ("min", 60_000))
-                    if size_ms >= unit_ms), "")
+    rounded = f" ({naturaldelta(size_ms // 1000)})" if size_ms >= 60_000 else ""
     return f"{size_ms} ms{rounded} {'ahead of' if lead_ms > 0 else 'behind'}"

@@ -3,8 +3,9 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from rich.filesize import decimal as size
+
 from resp_kv.dead_data import KINDS, DeadData, holders_of
-from resp_kv.printable import size
 
 SHOWN_BYTES_MIN = 100_000          # the records of an idle node are not worth a line
 

@@ -4,8 +4,8 @@ from typing import Any
 
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.key_text import key_text
-from resp_kv.cli.output import escape, print_table, say
+from resp_kv.cli.key_text import as_text
+from resp_kv.cli.output import print_table, say
 
 ROWS_SHOWN = 5
 KEY_LETTERS_MAX = 60
@@ -17,18 +17,9 @@ def ask_hot_keys(at: str, password: str) -> dict[str, Any]:
     """Return the reply of HOTKEYS TOP with printable texts, or {"error": why there is none}."""
     try:
         with Connection(at, password, ANSWER_S) as node:
-            return dict(as_text(node.ask("HOTKEYS", "TOP", "COUNT", ROWS_SHOWN, raw=True)))
+            return dict(as_text(node.ask("HOTKEYS", "TOP", "COUNT", ROWS_SHOWN, raw=True), dash="_"))
     except Failure as failure:
         return {"error": str(failure)}
-
-
-def as_text(value: Any) -> Any:
-    if isinstance(value, dict):
-        return {name.decode().replace("-", "_"): key_text(each) if name == b"key" else as_text(each)
-                for name, each in value.items()}
-    if isinstance(value, list):
-        return [as_text(each) for each in value]
-    return escape(value) if isinstance(value, bytes) else value
 
 
 def show_hot_keys(hot: dict[str, Any]) -> None:

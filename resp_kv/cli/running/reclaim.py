@@ -9,13 +9,14 @@ import sys
 import time
 from typing import Any
 
+from rich.filesize import decimal as size
+
 from resp_kv.cli.asking import Connection, NoAnswer
 from resp_kv.cli.failure import Failure, complain
 from resp_kv.cli.output import escape, say
 from resp_kv.cli.running.dead_data import SHOWN_BYTES_MIN, dead_data_in
 from resp_kv.cli.running.repair import reached_nodes
 from resp_kv.cli.running.status import ASK_S, ATTENTION, look
-from resp_kv.printable import size
 
 LOOK_S = 0.25
 LINE_S = 2.0                       # between two lines about one stage of a node

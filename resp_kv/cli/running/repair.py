@@ -7,11 +7,13 @@ import json
 import sys
 import time
 
+from humanize import naturaldelta
+from rich.filesize import decimal as size
+
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure, Rejected, complain
 from resp_kv.cli.output import say
-from resp_kv.cli.running.status import ASK_S, ATTENTION, Sight, age, look
-from resp_kv.printable import size
+from resp_kv.cli.running.status import ASK_S, ATTENTION, Sight, look
 
 LOOK_S = 0.2
 PATIENCE_S = 5.0
@@ -114,7 +116,7 @@ def hints(at, password, as_json):
         return code
     for address, row in kept:
         say(f"{address} keeps {row['count']} writes ({size(row['bytes'])}) for {row['address']}, "
-              f"the oldest for {age(row['oldest-ms'] // 1000)}")
+              f"the oldest for {naturaldelta(row['oldest-ms'] // 1000)}")
     if not kept and len(sight.failures) < len(sight.members):
         say("the other nodes keep no hints" if sight.failures else "no writes wait for any node")
     return code

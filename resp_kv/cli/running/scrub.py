@@ -4,11 +4,12 @@ import json
 import time
 from typing import Any
 
+from rich.filesize import decimal as size
+
 from resp_kv.cli.output import progress, say
 from resp_kv.cli.running.damage import complaints_about_damage
 from resp_kv.cli.running.repair import ask_all, reached_nodes
 from resp_kv.cli.running.status import ATTENTION, is_member, look
-from resp_kv.printable import size
 
 LOOK_S = 0.2
 MENDING_S_MAX = 15.0           # without a range that comes back

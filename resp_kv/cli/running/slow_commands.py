@@ -9,7 +9,7 @@ from typing import Any
 
 from resp_kv.cli.asking import NoAnswer
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.key_text import key_text
+from resp_kv.cli.key_text import as_text
 from resp_kv.cli.output import escape
 from resp_kv.config.sentinel import TOOL_NAME
 
@@ -24,22 +24,13 @@ def slow_commands_of(node: Any, now_s: int) -> list[Entry] | None:
     """Return the recent entries of a Connection's node, or None if the user may not see them. `now_s` is that
     node's time. Raises NoAnswer."""
     try:
-        explained = node.ask("SLOWLOG", "EXPLAIN", ENTRIES_MAX, raw=True)
+        entries = as_text(node.ask("SLOWLOG", "EXPLAIN", ENTRIES_MAX, raw=True))
     except NoAnswer:
         raise
     except Failure:
         return None
-    entries: list[Entry] = [
-        {name.decode(): key_text(value) if name == b"key" and value else as_text(value)
-         for name, value in one.items()} for one in explained]
     return [{**entry, "at": node.address, "age_s": max(0, now_s - entry["time"])}
             for entry in entries if now_s - entry["time"] <= RECENT_S and entry["name"] != TOOL_NAME]
-
-
-def as_text(value: Any) -> Any:
-    if isinstance(value, list):
-        return [as_text(each) for each in value]
-    return value.decode(errors="backslashreplace") if isinstance(value, bytes) else value
 
 
 def by_cause(nodes: list[dict[str, Any]]) -> list[Entry]:

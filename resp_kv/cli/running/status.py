@@ -12,6 +12,9 @@ from functools import partial
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
+from humanize import naturaldelta
+from rich.filesize import decimal as size
+
 from resp_kv.cli.asking import Connection, MissingRight, NoAnswer, Unsupported, not_ours
 from resp_kv.cli.failure import Failure, Rejected
 from resp_kv.cli.output import console, escape, print_table, say
@@ -25,7 +28,6 @@ from resp_kv.cli.running.transfers import Transfer, obstacles_in, transfers_in
 from resp_kv.cli.running.unused_directives import advice_about_directives
 from resp_kv.cli.running.upgrade import next_step, version_of
 from resp_kv.dead_data import DeadData
-from resp_kv.printable import size
 from resp_kv.resp.info import fields_of_info
 
 ASK_S = 5.0
@@ -310,13 +312,6 @@ def show(sight, wants, clear):
 
 def cells_of(row):
     return row["node"], row["dc"], row["state"], *([
-        age(row["up_seconds"]), f"{row['commands_a_second']:,}", f"{row['clients']:,}",
+        naturaldelta(row["up_seconds"]), f"{row['commands_a_second']:,}", f"{row['clients']:,}",
         size(row["memory_bytes"]), size(row["disk_bytes"]), row["version"],
     ] if "up_seconds" in row else ["-"] * 6)
-
-
-def age(seconds):
-    for unit, length in (("d", 86_400), ("h", 3600), ("min", 60)):
-        if seconds >= length:
-            return f"{seconds // length} {unit}"
-    return f"{seconds} s"

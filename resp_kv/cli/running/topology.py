@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Annotated, Any
 
 import typer
+from rich.filesize import decimal as size
 
 from resp_kv.cli.address_options import member_name, one_address, repeated_address
 from resp_kv.cli.asking import Connection
@@ -22,7 +23,6 @@ from resp_kv.cli.running import upgrade as upgrades
 from resp_kv.cli.running.advice import ASK_S, Adviser
 from resp_kv.cli.running.transfers import ask_for_obstacles, ask_for_transfers
 from resp_kv.config.kinds import Copies
-from resp_kv.printable import size
 
 WATCH_S = 0.5
 REPORT_S = 5.0                 # between two lines of progress where there is no terminal

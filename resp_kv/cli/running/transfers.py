@@ -3,12 +3,13 @@
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from functools import partial
 from typing import Any, NamedTuple
+
+from humanize import naturaldelta
+from rich.filesize import decimal as size
 
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
-from resp_kv.printable import size
 from resp_kv.resp.info import fields_of_info
 
 ASK_S = 2.0
@@ -33,11 +34,11 @@ class Transfer(NamedTuple):
     def figures(self) -> str:
         if not self.done_bytes:
             return "no data yet"
-        amount = partial(size, form=".3g")         # so that progress shows within a gigabyte
-        done = (f"{amount(self.done_bytes)} so far" if self.total_bytes == UNKNOWN
-                else f"{amount(self.done_bytes)} of about {amount(self.total_bytes)}")
-        left = f"{span(self.seconds_left)} left" if self.seconds_left > 0 else "time left not known yet"
-        return f"{done}, {amount(self.bytes_per_second)}/s, {left}"
+        done = (f"{size(self.done_bytes)} so far" if self.total_bytes == UNKNOWN
+                else f"{size(self.done_bytes)} of about {size(self.total_bytes)}")
+        left = (f"{naturaldelta(self.seconds_left)} left" if self.seconds_left > 0
+                else "time left not known yet")
+        return f"{done}, {size(self.bytes_per_second)}/s, {left}"
 
     @property
     def sentence(self) -> str:
@@ -99,10 +100,3 @@ def ask_members(members: Iterable[Mapping[str, Any]], password: str) -> dict[str
         with suppress(Failure), Connection(address, password, ASK_S) as node:
             infos[address] = fields_of_info(node.ask("INFO", "cluster"))
     return infos
-
-
-def span(seconds: int) -> str:
-    if seconds < 120:
-        return f"{seconds} s"
-    hours, minutes = divmod(round(seconds / 60), 60)
-    return f"{hours} h {minutes} min" if hours else f"{minutes} min"

@@ -7,10 +7,11 @@
 
 from typing import Any
 
+from rich.filesize import decimal as size
+
 from resp_kv.eviction.alone import LocalEviction
 from resp_kv.eviction.evictor import NO_DATABASES
 from resp_kv.eviction.shares import FLOOR, Contents
-from resp_kv.printable import size
 from resp_kv.shell.dead_data.sample import log_bytes
 from resp_kv.shell.eviction.admission import STALLED_MS, Admission
 from resp_kv.shell.eviction.space_recovery import SpaceRecovery

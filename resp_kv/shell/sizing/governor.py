@@ -5,7 +5,7 @@ tables, memtables that a long scan holds on to, or what the allocator wastes. So
 resident set. Near the limit it returns free memory to the system; if that is not enough, it scales down the
 budgets that are `auto` until there is room again. Explicit budgets are never touched.
 
-A value of megabytes is copied several times within one turn, which is too quick to react to. So while such
+A value of in_mb is copied several times within one turn, which is too quick to react to. So while such
 values are in use, the same budgets leave room for the copies, and only one compaction runs.
 
 Budgets shrink in steps, so that neither the loop nor writers wait for gigabytes to be freed.
@@ -33,7 +33,7 @@ from resp_kv.config.budgets import (
     SOURCES,
     Cap,
     Sizing,
-    megabytes,
+    in_mb,
 )
 from resp_kv.dispatch.connection import limit_cold_replies
 from resp_kv.resp.buffered import limit_buffers, take_peak_bytes
@@ -140,7 +140,7 @@ class Governor:
         return max(MIB, int(count * max(SCALE_MIN, min(self.scale, 1 - copies_share))))
 
     def note_largest_value(self) -> None:
-        """It counts in whole megabytes, and only under a limit."""
+        """It counts in whole in_mb, and only under a limit."""
         size, self.store.largest_value_bytes = round(self.store.largest_value_bytes / MIB) * MIB, 0
         if size >= self.largest_value_bytes or self.loop.time() > self.largest_until_s:
             self.largest_value_bytes = size if self.config.sizing.limit_bytes else 0
@@ -174,9 +174,9 @@ class Governor:
 
     def tell(self, sizing: Sizing) -> None:
         if sizing.limit_bytes != (self.sizing.limit_bytes if self.sizing else 0):
-            limit = (f"{SOURCES[sizing.source]} gives this node {megabytes(sizing.limit_bytes)}"
+            limit = (f"{SOURCES[sizing.source]} gives this node {in_mb(sizing.limit_bytes)}"
                      if sizing.limit_bytes else "memory has no limit")
-            budgets = ", ".join(f"{name} {megabytes(self.config.get(name))}" for name in BUDGETS)
+            budgets = ", ".join(f"{name} {in_mb(self.config.get(name))}" for name in BUDGETS)
             log.info("%s: %s", limit, budgets)
         for warning in sizing.warnings:
             if self.sizing is None or warning not in self.sizing.warnings:

@@ -42,10 +42,10 @@ def test_an_explicit_budget_stays_and_the_others_give_way():
 
 
 @pytest.mark.parametrize(("settings", "told"), [
-    ({"memtable-bytes": "512mb"}, "memtable-bytes 512 MB exceeds that. Set it to auto"),
+    ({"memtable-bytes": "512mb"}, "memtable-bytes 512mb exceeds that. Set it to auto"),
     ({"memtable-bytes": "256mb", "block-cache-bytes": "256mb"},
-     "memtable-bytes 256 MB + block-cache-bytes 256 MB exceeds that. Set them to auto"),
-    ({"client-query-buffer-limit": "1gb"}, "client-query-buffer-limit 1024 MB exceeds that")])
+     "memtable-bytes 256mb + block-cache-bytes 256mb exceeds that. Set them to auto"),
+    ({"client-query-buffer-limit": "1gb"}, "client-query-buffer-limit 1024mb exceeds that")])
 def test_explicit_values_beyond_the_limit_are_kept_and_named(settings, told):
     config = Config({"maxmemory": "512mb", **settings})
     (warning,) = config.sizing.warnings

@@ -23,9 +23,9 @@ def complaints(*infos):
 @pytest.mark.parametrize(("infos", "parts"), [
     ([info(HOUR_MS), info(), info()], ["a has a system clock that is 3600000 ms off", "chrony", "ahead of"]),
     ([info(-2000), None, info()], ["-2000 ms off", "2000 ms behind"]),
-    ([info(HOUR_MS), info(HOUR_MS + 90, 5000), None], ["a, b are 3600000 ms (1.0 h) ahead", "about 55 s"]),
+    ([info(HOUR_MS), info(HOUR_MS + 90, 5000), None], ["a, b are 3600000 ms (an hour) ahead", "about 55 s"]),
     ([info(HOUR_MS)], ["clock of a is", "in about 40 s", "set the time back"]),
-    ([info(-HOUR_MS)] * 3, ["(1.0 h) behind", "cluster version 6", "cluster upgrade"]),
+    ([info(-HOUR_MS)] * 3, ["(an hour) behind", "cluster version 6", "cluster upgrade"]),
     ([info(clock_agreed=0, clock_apart_ms=-9000), None], ["no majority agrees", "9000 ms ahead of"]),
     ([info(clock_stamped_ahead_ms=HOUR_MS), info()], ["timestamps that are 3600000 ms", "restart it"])])
 def test_one_sentence_has_the_offset_and_the_remedy(infos, parts):

@@ -57,12 +57,12 @@ def transfer(reason, done, total, rate, seconds):
 
 @pytest.mark.parametrize(("fields", "said"), [
     ([{}, transfer("refill", 1234 * 10**6, 4 * 10**9, 8 * 10**6, 346) | REFILLING],
-     "is copying its data from the others: 1.23 GB of about 4 GB, 8 MB/s, 6 min left"),
-    ([{}, transfer("move", 999_999, -1, 0, -1)],
-     "is receiving partitions: 1 MB so far, 0 bytes/s, time left not known yet"),
+     "is copying its data from the others: 1.2 GB of about 4.0 GB, 8.0 MB/s, 6 minutes left"),
+    ([{}, transfer("move", 1_049_999, -1, 0, -1)],
+     "is receiving partitions: 1.0 MB so far, 0 bytes/s, time left not known yet"),
     ([{}, transfer("move", 0, -1, 0, -1)], "is receiving partitions: no data yet"),
     ([transfer("catch-up", 100, 1000, 10, 90), transfer("catch-up", 200, 8000, 1, 7800)],
-     "is catching up: 300 bytes of about 9 KB, 11 bytes/s, 2 h 10 min left"),
+     "is catching up: 300 bytes of about 9.0 kB, 11 bytes/s, 2 hours left"),
 ])
 def test_transfers_show_their_progress(fields, said):
     assert said_about(*fields) == [f"10.0.0.2:6379 {said}"]

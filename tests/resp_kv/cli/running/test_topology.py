@@ -89,14 +89,14 @@ def test_status_asks_the_receivers_how_far_they_are(node, monkeypatch):
         "transfers:1\r\ntransfer0:ip=::1,port=7004,reason=move,partitions_left=2,done_bytes=120000000,"
         "total_bytes=300000000,bytes_per_second=8000000,seconds_left=23\r\n")
     text = run(node, "status")
-    assert "::1:7004 is receiving partitions: 120 MB of about 300 MB, 8 MB/s, 23 s left\n" in text
+    assert "::1:7004 is receiving partitions: 120.0 MB of about 300.0 MB, 8.0 MB/s, 23 seconds left\n" in text
     assert "some keys have only 2 available" in text
     assert json.loads(run(node, "status", "--json"))["transfers"][0]["seconds_left"] == 23
     later = [shown(moving=0, waiting=0), node.answers["KV.TOPOLOGY"]]
     monkeypatch.setattr(topology, "time", SimpleNamespace(
         sleep=lambda _: node.answers.update({"KV.TOPOLOGY": later.pop()}), monotonic=count().__next__))
     watched = run(node, "status", "--watch")
-    assert watched.index("8 MB/s, 23 s left\n") < watched.index("5 of 5 partitions")
+    assert watched.index("8.0 MB/s, 23 seconds left\n") < watched.index("5 of 5 partitions")
 
 
 def test_a_change_can_be_watched(node):
@@ -107,7 +107,7 @@ def test_a_change_can_be_watched(node):
 
 def test_a_change_and_its_plan(node):
     node.answers["KV.TOPOLOGY"] = encoded({"copies": 3, "bytes": 4_200_000, "members": MEMBERS})
-    assert "3 copies of partitions, about 4 MB, would move" in run(node, "leave", "10.0.0.1:7000", "--plan")
+    assert "3 copies of partitions, about 4.2 MB, would move" in run(node, "leave", "10.0.0.1:7000", "--plan")
     assert node.asked == ["HELLO 3 SETNAME resp-kv-tool", "KV.TOPOLOGY PLAN LEAVE 10.0.0.1:7000"]
     assert "move now" in run(node, "remove", "abab", "--force")
     assert node.asked[-2:] == ["KV.TOPOLOGY PLAN REMOVE abab FORCE", "KV.REMOVE abab FORCE"]

@@ -23,8 +23,13 @@ def write_and_rename(path: str | Path, content: bytes, mode: int = 0o666, suffix
 
 
 def sync_folder_of(path: str | Path) -> None:
-    folder = os.open(os.path.dirname(path) or ".", os.O_RDONLY)
+    sync_path(os.path.dirname(path) or ".")
+
+
+def sync_path(path: str | Path) -> None:
+    """Make a file or a folder durable."""
+    descriptor = os.open(path, os.O_RDONLY)
     try:
-        os.fsync(folder)
+        os.fsync(descriptor)
     finally:
-        os.close(folder)
+        os.close(descriptor)

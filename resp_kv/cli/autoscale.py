@@ -9,7 +9,7 @@ from resp_kv.autoscale.observer import Observer
 from resp_kv.autoscale.policy import PolicyError, read
 from resp_kv.autoscale.scaler import Autoscaler, CannotChange
 from resp_kv.cli.asking import Connection
-from resp_kv.cli.failure import Failure, UsageFailure
+from resp_kv.cli.failure import Failure, UsageFailure, as_failure
 from resp_kv.cli.local.scaling import LocalNodes
 from resp_kv.cli.output import tell
 
@@ -18,10 +18,8 @@ ASK_S = 5.0
 
 def autoscale(file: Path, folder: Path, at: str, password: str, dry_run: bool, as_json=False) -> None:
     """Until it is stopped, or killed: nothing has to be put in order at the end."""
-    try:
+    with as_failure(PolicyError):
         policy = read(file)
-    except PolicyError as error:
-        raise Failure(error) from None
     if policy.provisioner == "local":
         provisioner = LocalNodes(folder, password)
         password = provisioner.password
@@ -50,10 +48,8 @@ def stateful_sets(policy):
         from resp_kv.autoscale.kubernetes import StatefulSets
     except ModuleNotFoundError:
         raise Failure("the Kubernetes client is missing: pip install kubernetes") from None
-    try:
+    with as_failure(CannotChange):
         return StatefulSets(policy.kubernetes)
-    except CannotChange as error:
-        raise Failure(error) from None
 
 
 def log_line(as_json, line):

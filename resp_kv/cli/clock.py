@@ -8,13 +8,12 @@ then on wins.
 import os
 import time
 from contextlib import suppress
-from datetime import UTC, datetime
 
 from cluster.placement.document import DocumentError, from_json
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.files.data_folders import check_own
 from resp_kv.cli.files.healing_note import Healing, last_healing, note_healing
-from resp_kv.cli.output import say, shell_word, tell
+from resp_kv.cli.output import say, shell_word, tell, time_text
 from resp_kv.shell.durable_file import read_file
 from resp_kv.shell.lone_time import stored_setting
 from resp_kv.shell.rollback.restored import mark_if_checkpoint
@@ -30,7 +29,7 @@ def show(directory, now_ms=None, as_json=False):
         f"{count} entries are from the future. When the clocks are right, stop every node of the cluster, "
         f"then run resp-kv clock {shell_word(directory)} --heal now")
     tell(as_json, {"latest_ms": greatest >> 16, "from_the_future": count},
-         f"{directory}: the latest timestamp is from {_written(greatest >> 16)}\n{verdict}")
+         f"{directory}: the latest timestamp is from {time_text(greatest >> 16)}\n{verdict}")
 
 
 def heal(directory, moment=None, now_ms=None, as_json=False):
@@ -49,7 +48,7 @@ def heal(directory, moment=None, now_ms=None, as_json=False):
         note_healing(directory, Healing(moment_ms, greatest), changes_tables=count > 0)
         changed = _restamped(directory, moment_ms)
     tell(as_json, {"healed": changed, "moment_ms": moment_ms},
-         f"{directory}: {changed} entries came back from the future to {_written(moment_ms)}")
+         f"{directory}: {changed} entries came back from the future to {time_text(moment_ms)}")
     if not as_json and os.path.exists(os.path.join(directory, DOCUMENT)):
         say("before any node starts, run on each of the others, with this number: "
               f"resp-kv clock DIRECTORY --heal {moment_ms}")
@@ -112,10 +111,6 @@ def _moment(text, now_ms):
     if not text.isdigit() or not 0 < int(text) <= now_ms:
         raise Failure(f"'{text}' is not a past time in Unix milliseconds, such as {now_ms}")
     return int(text)
-
-
-def _written(ms):
-    return datetime.fromtimestamp(ms / 1000, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
 
 
 class _failures:

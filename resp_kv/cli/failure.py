@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import sys
+from collections.abc import Iterator
 
 from resp_kv.cli.output import escape, say
 from resp_kv.cli.url_passwords import without_passwords
@@ -23,6 +24,15 @@ class UsageFailure(Failure):
 
 class Rejected(Failure):
     """The server runs, but the login, its rights or the TLS settings do not fit. Waiting does not help."""
+
+
+@contextlib.contextmanager
+def as_failure(*errors: type[Exception], prefix: str = "", kind: type[Failure] = Failure) -> Iterator[None]:
+    """Turn these errors of the block into a Failure with their text."""
+    try:
+        yield
+    except errors as error:
+        raise kind(f"{prefix}{error}") from None
 
 
 @contextlib.contextmanager

@@ -4,7 +4,7 @@ import json
 from contextlib import suppress
 
 from resp_kv.cli import processes
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.failure import Failure, as_failure
 from resp_kv.cli.output import say, shell_word
 from resp_kv.cli.running.status import ATTENTION
 from resp_kv.config.config import Config
@@ -16,10 +16,8 @@ from resp_kv.shell import forecast
 
 def explain(path, as_json=False):
     """Print it; the exit code: 0 if a node would start with this file, 2 if not. Raises Failure."""
-    try:
+    with as_failure(ConfigurationError):
         settings = load([str(path)])[1]
-    except ConfigurationError as error:
-        raise Failure(str(error)) from None
     problems = problems_of(settings)
     notes, in_use, unmet = [], [], {}
     with suppress(ConfigurationError):     # the other lines contradict each other, which was told

@@ -4,7 +4,7 @@ import os
 import sys
 
 from cluster.versions.version import Version
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.failure import Failure, as_failure
 from resp_kv.cli.files.data_folders import check_readable
 from resp_kv.cli.files.staging import staged
 from resp_kv.cli.output import console, escape, progress, say, tell
@@ -38,14 +38,12 @@ def salvage(directory, target, as_json=False):
     from engine.rescue.salvage import salvage_directory
     from resp_kv.cli.files.salvaging import copy_small_files, note_losses
 
-    try:
-        with cleaning_up_on_signals(as_json), staged(target) as stage, progress("salvaging"):
-            result = salvage_directory(str(directory), str(stage))
-            result.lost += copy_small_files(directory, stage)
-            if result.lost:
-                note_losses(directory, stage)
-    except (errors.EngineError, OSError) as error:
-        raise Failure(error) from None
+    with (as_failure(errors.EngineError, OSError), cleaning_up_on_signals(as_json), staged(target) as stage,
+          progress("salvaging")):
+        result = salvage_directory(str(directory), str(stage))
+        result.lost += copy_small_files(directory, stage)
+        if result.lost:
+            note_losses(directory, stage)
     summary = f"{target}: {result.recovered} entries, older versions and deletes included"
     tell(as_json, {"entries": result.recovered, "lost": list(map(str, result.lost)), "notes": result.notes},
          "\n".join([*result.notes, summary]))

@@ -9,6 +9,7 @@ import contextlib
 import json
 import shlex
 import sys
+from datetime import UTC, datetime
 from typing import Any
 
 from resp_kv.printable import printable
@@ -26,9 +27,17 @@ def shell_word(value: object) -> str:
     return shlex.quote(str(value))
 
 
+def time_text(unix_ms: int) -> str:
+    return f"{datetime.fromtimestamp(unix_ms / 1000, UTC):%Y-%m-%d %H:%M:%S} UTC"
+
+
 def say(text: object = "", *, file=None, end: str = "\n") -> None:
     """Print `text` with each of its lines escaped, on standard output unless `file` is given."""
     print(escape_lines(text), file=file, end=end, flush=True)
+
+
+def warn(text: str) -> None:
+    say(f"resp-kv: warning: {text}", file=sys.stderr)
 
 
 def escape_lines(text: object) -> str:

@@ -14,7 +14,7 @@ from functools import partial
 
 from resp_kv.cli import processes
 from resp_kv.cli.command_line import hide_secrets
-from resp_kv.cli.failure import Failure, UsageFailure, told
+from resp_kv.cli.failure import Failure, UsageFailure, as_failure, told
 from resp_kv.cli.output import say
 from resp_kv.config import config as configuration
 from resp_kv.config.loader import ArgumentError, ConfigurationError, load, standard_input
@@ -47,7 +47,8 @@ def serve(arguments: list[str]) -> None:
     config, place = _configuration(arguments)
     count = processes.wanted(config)
     if is_new:
-        _allow_founding(config, count)
+        with as_failure(preflight.CannotStart):
+            new_cluster.allow(config, count)
     run = partial(processes.run, count=count) if count > 1 else partial(
         _server(), piped=piped, place=place, check_health=_health_check(config))
     notes = config.notes + (config.warnings(count) if place is None else [])     # once for all processes
@@ -87,13 +88,6 @@ def _configuration(arguments):
     except ArgumentError as error:
         raise UsageFailure(error) from None
     except (ConfigurationError, OSError) as error:
-        raise Failure(error) from None
-
-
-def _allow_founding(config, count):
-    try:
-        new_cluster.allow(config, count)
-    except preflight.CannotStart as error:
         raise Failure(error) from None
 
 

@@ -1,7 +1,6 @@
 """The options of `resp-kv backup` and `restore`. What does the work is loaded only when it is needed."""
 
 import os
-import sys
 from pathlib import Path
 from typing import Annotated
 
@@ -12,7 +11,7 @@ from resp_kv.cli.backups.target import Target
 from resp_kv.cli.destinations import check_folder
 from resp_kv.cli.failure import UsageFailure
 from resp_kv.cli.local.layout import PORT
-from resp_kv.cli.output import say
+from resp_kv.cli.output import warn
 from resp_kv.cli.running.topology import HERE, At, Json, Password
 from resp_kv.cli.signals import cleaning_up_on_signals
 
@@ -49,7 +48,7 @@ def backup(
         if scratch:
             check_folder(scratch)
         if at != HERE:
-            say("resp-kv: warning: --verify takes no new backup, so --at has no effect", file=sys.stderr)
+            warn("--verify takes no new backup, so --at has no effect")
         with cleaning_up_on_signals(as_json):
             verifying.verify(target, name, scratch, as_json)
     else:

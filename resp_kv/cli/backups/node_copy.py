@@ -9,7 +9,7 @@ from engine.files.file_names import log_number_of
 from resp_kv.cli.asking import Connection, MissingRight, NoAnswer
 from resp_kv.cli.backups.manifest import entry_of
 from resp_kv.cli.backups.target import PIECE_BYTES, Stored
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.failure import Failure, as_failure
 from resp_kv.cli.running.status import info_of
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 
@@ -74,10 +74,8 @@ class NodeCopy:
 
     def read_document(self, node):
         text = node.ask("KV.BACKUP", "READ", self.moment_ms, DOCUMENT_FILE, 0, DOCUMENT_BYTES_MAX, raw=True)
-        try:
+        with as_failure(DocumentError, prefix=f"cannot back up {self.address}: "):
             self.document = from_json(text)
-        except DocumentError as error:
-            raise Failure(f"cannot back up {self.address}: {error}") from None
 
     def note_incomplete(self, node):
         """Record the partitions that the node is refilling now. All count if the user may not ask which."""

@@ -18,7 +18,7 @@ from resp_kv.cli.backups.absent import make_empty_member, move_to_cluster, shut_
 from resp_kv.cli.backups.manifest import addresses_of, facts_about, file_of, newest, warning_about
 from resp_kv.cli.backups.periods import files_for
 from resp_kv.cli.backups.points import Point
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.failure import Failure, as_failure
 from resp_kv.cli.files.staging import staged
 from resp_kv.cli.local.layout import Layout, Place, write
 from resp_kv.cli.local.node import ADDRESS
@@ -65,12 +65,10 @@ def fetch_cluster(target, point, folder, port):
         fetch_node(target, point, node, own)
     places = [Place(port + i, node["dc"], node["weight"]) for i, node in enumerate(nodes)]
     layout = Layout(tuple(places), tuple(point.log["settings"]), was_standalone(point.log, folders[0]))
-    try:
+    with as_failure(OSError, prefix=f"cannot write {folder}: "):
         write(folder, layout)
         if point.tables["cluster"]:
             give_places(folders, [node["node_id"] for node in nodes], places)
-    except OSError as error:
-        raise Failure(f"cannot write {folder}: {error}") from None
     return layout
 
 
@@ -106,24 +104,19 @@ def with_id(backup, node_id):
 
 
 def prepare_member(folder: Path, point: Point) -> None:
-    """Keep a member's folder from counting beside newer ones. Raises Failure."""
-    try:
-        if point.excludes_old_folders:
-            shut_out_old_folders(folder, point.hlc)
-        mark_restored(folder)
-    except OSError as error:
-        raise Failure(f"cannot write {folder}: {error}") from None
+    """Keep a member's folder from counting beside newer ones. Raises OSError."""
+    if point.excludes_old_folders:
+        shut_out_old_folders(folder, point.hlc)
+    mark_restored(folder)
 
 
 def give_new_id(folder):
     """A copy of a single node is another node, so that its backups never push out those of the original."""
     if (folder / DOCUMENT_FILE).exists():              # it was a member once, and is listed there by its id
         return
-    try:
+    with as_failure(OSError, IdentityError, prefix=f"cannot write {folder}: "):
         identity = Identity(folder)
         identity.adopt(secrets.token_hex(20), identity.generation)
-    except (OSError, IdentityError) as error:
-        raise Failure(f"cannot write {folder}: {error}") from None
 
 
 def give_places(folders, node_ids, places):

@@ -21,6 +21,7 @@ import secrets
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from resp_kv.atomic_file import sync_path
 from resp_kv.cli.backups.location import BUCKET_PROTOCOLS, location_of, may_be_cut
 from resp_kv.cli.connecting.urls import PERCENT_ENCODING
 from resp_kv.cli.failure import Failure
@@ -247,11 +248,7 @@ class Target:
     def sync(self, *names):
         """On a local disk, make a file or folder durable: older backups are removed on the strength of it."""
         if getattr(self.files, "local_file", False):
-            descriptor = os.open(self.path(*names), os.O_RDONLY)
-            try:
-                os.fsync(descriptor)
-            finally:
-                os.close(descriptor)
+            sync_path(self.path(*names))
 
     def fetch(self, file: Stored, path, advance):
         """Into a new file, with every byte as it was written. OSError where `path` cannot be written."""

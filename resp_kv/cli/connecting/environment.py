@@ -4,7 +4,7 @@ import os
 import ssl
 from typing import NamedTuple
 
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.failure import as_failure
 
 
 class TlsFiles(NamedTuple):
@@ -14,12 +14,10 @@ class TlsFiles(NamedTuple):
 
     def context(self) -> ssl.SSLContext:
         """Return a context that checks no host names, as between nodes. Raises Failure."""
-        try:
+        with as_failure(OSError, prefix="cannot read RESP_KV_CACERT, RESP_KV_CERT or RESP_KV_KEY: "):
             context = ssl.create_default_context(cafile=self.authorities)
             if self.certificate:
                 context.load_cert_chain(self.certificate, self.key)
-        except OSError as error:
-            raise Failure(f"cannot read RESP_KV_CACERT, RESP_KV_CERT or RESP_KV_KEY: {error}") from None
         context.check_hostname = False
         # From Python 3.13 on this is set, and refuses authorities that the nodes and redis-cli accept.
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT

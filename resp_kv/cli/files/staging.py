@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 from engine.files.empty_folder import content_among
+from resp_kv.atomic_file import sync_path
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.files.leftovers import try_lock
 from resp_kv.shell.unfinished_folder import MARK
@@ -57,27 +58,27 @@ def marked(folder: Path) -> Iterator[BinaryIO]:
         try:
             undo(folder, mark)
             check_empty(folder, MARK)
-            sync(folder)
+            sync_path(folder)
             yield mark
         except BaseException:
             undo(folder, mark)
             (folder / MARK).unlink()
             raise
         (folder / MARK).unlink()
-        sync(folder)
+        sync_path(folder)
 
 
 def move_up(folder: Path, mark: BinaryIO) -> None:
     stage = folder / STAGE
     for path in stage.rglob("*"):
-        sync(path)
+        sync_path(path)
     names = sorted(os.listdir(stage))
     mark.write(b"/".join(map(os.fsencode, names)) + b"/")
     os.fsync(mark.fileno())
     for name in names:
         (stage / name).rename(folder / name)
     stage.rmdir()
-    sync(folder)
+    sync_path(folder)
 
 
 def moved_names(folder: Path, mark: BinaryIO) -> list[str]:
@@ -103,11 +104,3 @@ def undo(folder: Path, mark: BinaryIO) -> None:
 def check_empty(folder: Path, *besides: str) -> None:
     if folder.exists() and (not folder.is_dir() or set(content_among(os.listdir(folder))) - {*besides}):
         raise Failure(f"{folder} is not empty: choose another folder, or move away what is there")
-
-
-def sync(path: Path) -> None:
-    descriptor = os.open(path, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)

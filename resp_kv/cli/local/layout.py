@@ -22,7 +22,7 @@ from cluster.placement.copies import shortage
 from cluster.placement.databases import is_whole
 from cluster.placement.document import DOCUMENT_FILE, DocumentError, from_json
 from resp_kv.atomic_file import write_and_rename
-from resp_kv.cli.failure import Failure, UsageFailure
+from resp_kv.cli.failure import Failure, UsageFailure, as_failure
 from resp_kv.cli.output import shell_word
 from resp_kv.config.config import Config
 from resp_kv.config.kinds import Copies, Weight
@@ -307,10 +307,8 @@ def _weights(wish, nodes):
         raise UsageFailure(f"--weight {wish.weight} is {len(words)} weights for {nodes} nodes: "
                            "give one for each, such as --weight 1,1,2")
     kind = Weight()
-    try:
+    with as_failure(ValueError, prefix=f"--weight {wish.weight}: ", kind=UsageFailure):
         return [kind.show(kind.parse_word(word.strip())) for word in words]
-    except ValueError as error:
-        raise UsageFailure(f"--weight {wish.weight}: {error}") from None
 
 
 def _check_settings(lines):
@@ -321,18 +319,14 @@ def _check_settings(lines):
         if name in OWN:
             raise UsageFailure(f"--set '{line}': resp-kv local gives each node its own {name}")
         settings.append(Setting(name, tuple(words), f"--set '{line}'"))
-    try:
+    with as_failure(ConfigurationError, kind=UsageFailure):
         return Config(settings)
-    except ConfigurationError as error:
-        raise UsageFailure(error) from None
 
 
 def _words_of(line: str) -> list[str]:
     """Return the directive of a --set line in lower case, and at least one more word. Raises Failure."""
-    try:
+    with as_failure(UnbalancedQuotes, prefix=f"--set '{line}': ", kind=UsageFailure):
         words = split_words(line)
-    except UnbalancedQuotes as error:
-        raise UsageFailure(f"--set '{line}': {error}") from None
     if len(words) < 2:
         raise UsageFailure(
             f"--set '{line}' is not a directive and a value, such as --set 'maxmemory 1gb'")

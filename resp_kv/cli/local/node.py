@@ -22,7 +22,7 @@ from resp_kv.cli.asking import Connection, LoginRefused, NoAnswer, SocketConnect
 from resp_kv.cli.connecting.causes import network_cause
 from resp_kv.cli.connecting.links import TooOld
 from resp_kv.cli.departure import has_left
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.failure import Failure, as_failure
 from resp_kv.cli.local.layout import secret
 from resp_kv.cli.pidfd import pidfd_open, send_signal
 from resp_kv.cli.processes import PROGRAM
@@ -98,7 +98,7 @@ class NodeProcess:
     def start(self, prepare=None) -> None:
         """Failure when the process cannot be made; a node that stops at once shows later. `prepare()` runs in
         the new process."""
-        try:
+        with as_failure(OSError, prefix=f"cannot start node {self.number}: "):
             self.folder.mkdir(parents=True, exist_ok=True)
             environment = os.environ | {NODE_COUNT_VARIABLE: self._write_node_count(),
                                         new_cluster.VARIABLE: "yes"}      # its seeds name all nodes
@@ -110,8 +110,6 @@ class NodeProcess:
             with contextlib.suppress(BrokenPipeError), self.child.stdin as settings:
                 for line in f"cluster-secret {secret(self.folder.parent)}", *self.layout.secret_lines():
                     settings.write(os.fsencode(line) + b"\n")
-        except OSError as error:
-            raise Failure(f"cannot start node {self.number}: {error}") from None
         self.pid, self.pidfd = self.child.pid, pidfd_open(self.child.pid)
         self._remember()
 

@@ -11,6 +11,7 @@ so nobody is locked out by a dead one, and no time has to run out first.
 import fcntl
 import json
 import os
+from collections import Counter
 from dataclasses import replace
 
 from resp_kv.autoscale.scaler import CannotChange
@@ -41,10 +42,7 @@ class LocalNodes:
         return [address_of(node) for node in self.members()]
 
     def asked_for(self):
-        counts = {}
-        for node in self.members():
-            counts[node.place.dc] = counts.get(node.place.dc, 0) + 1
-        return counts
+        return dict(Counter(node.place.dc for node in self.members()))
 
     def begins(self):
         if self.lock is None:

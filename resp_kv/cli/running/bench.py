@@ -10,6 +10,7 @@ import random
 import select
 import time
 from array import array
+from collections import Counter
 from typing import NamedTuple
 
 from resp_kv.cli.asking import Connection, MissingRight, Unsupported
@@ -95,12 +96,11 @@ class Outcome:
     """Of all clients together."""
 
     def __init__(self):
-        self.done, self.lost, self.errors, self.took = 0, 0, {}, array("d")
+        self.done, self.lost, self.errors, self.took = 0, 0, Counter(), array("d")
 
     def note(self, replies, errors):
         self.done += replies - len(errors)
-        for error in errors:
-            self.errors[error] = self.errors.get(error, 0) + 1
+        self.errors.update(errors)
 
 
 def bench(at, password, load, as_json):
@@ -185,7 +185,7 @@ def report(outcome, seconds, silence, of_a_core, as_json):
     for name, value in found.items():
         if name != "errors":
             say(f"{name.replace('_', ' '):>20}  {value:,}" if value is not None else f"{name:>20}  -")
-    for error, count in sorted(outcome.errors.items(), key=lambda pair: -pair[1])[:5]:
+    for error, count in outcome.errors.most_common(5):
         say(f"{count:>20,}  {error}")
     if of_a_core > 0.9:
         say("The load generator was the bottleneck: run several, or redis-benchmark.")

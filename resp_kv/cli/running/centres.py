@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from resp_kv.cli.output import print_table
 from resp_kv.printable import printable
+from resp_kv.resp.info import pairs_in
 
 FIELD = re.compile(r"data_centre\d+")
 SEPARATORS = ",="              # which INFO escapes in a name
@@ -47,8 +48,7 @@ def centres_in(members: Mapping[str, Mapping[str, Any]], told: Mapping[str, Mapp
 
 def views_in(info: Mapping[str, str]) -> dict[str, dict[str, str]]:
     """Return one node's lines about data centres, by their escaped names."""
-    lines = [dict(pair.split("=", 1) for pair in line.split(","))
-             for name, line in info.items() if FIELD.fullmatch(name)]
+    lines = [pairs_in(line) for name, line in info.items() if FIELD.fullmatch(name)]
     return {line["name"]: line for line in lines}
 
 

@@ -9,10 +9,9 @@ from typing import Any
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import shell_word
-from resp_kv.cli.running.advice import Adviser
+from resp_kv.cli.running.advice import ASK_S, Adviser
 from resp_kv.import_record import HELD_DEADLINES, RECORD
 
-ASK_S = 5.0
 FIELDS = ("owner", "until", "state", "stopped", "failed")
 
 
@@ -38,19 +37,20 @@ def databases_in(infos: Iterable[Mapping[str, str]]) -> Iterable[int]:
 
 
 def read_record(node: Connection, database: int, adviser: Adviser) -> Any:
-    node.spare_keys()
-    if database:
-        node.ask("SELECT", database)
     try:
-        return node.ask("HMGET", RECORD.decode(), *FIELDS)
+        return read_record_at(node, database)
     except Failure as failure:
         if not str(failure).startswith("MOVED "):
             raise
         with adviser.connect(str(failure).split()[-1], adviser.password, ASK_S) as owner:
-            owner.spare_keys()
-            if database:
-                owner.ask("SELECT", database)
-            return owner.ask("HMGET", RECORD.decode(), *FIELDS)
+            return read_record_at(owner, database)
+
+
+def read_record_at(node: Connection, database: int) -> Any:
+    node.spare_keys()
+    if database:
+        node.ask("SELECT", database)
+    return node.ask("HMGET", RECORD.decode(), *FIELDS)
 
 
 def sentence(state: dict[str, Any], at: str, database: int) -> str:

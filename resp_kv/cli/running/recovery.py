@@ -6,7 +6,7 @@ from pathlib import Path
 from cluster.placement.document import DOCUMENT_FILE, Document, from_json
 from cluster.topology.changes import Refused, recovered
 from resp_kv.cli.asking import Connection, NoAnswer, Unsupported
-from resp_kv.cli.failure import Failure, Rejected
+from resp_kv.cli.failure import Failure, Rejected, as_failure
 from resp_kv.cli.files.data_folders import unused
 from resp_kv.cli.output import tell
 from resp_kv.resp.info import fields_of_info
@@ -23,21 +23,18 @@ WARNING = (
 def recover(directory: Path, dead: list[str], password: str, as_json: bool) -> None:
     """Declare the members at these addresses dead. A repeat changes nothing. Raises Failure."""
     path = directory / DOCUMENT_FILE
-    try:
-        with unused(directory):
-            document = from_json(path.read_bytes())
-            places = {address_of(document, number): number for number in document.present}
-            if unknown := [address for address in dead if address not in places]:
-                raise Failure(f"{unknown[0]} is not a member; the members are {', '.join(places)}")
-            numbers = [places[address] for address in dead]
-            if not set(numbers) <= set(document.dead):
-                following = recovered(document, numbers)
-                for number in numbers:
-                    check_dead(directory, document, number, password)
-                replace_file(str(path), following.json)
-                document = following
-    except (OSError, ValueError, Refused) as error:
-        raise Failure(f"{path}: {error}") from None
+    with as_failure(OSError, ValueError, Refused, prefix=f"{path}: "), unused(directory):
+        document = from_json(path.read_bytes())
+        places = {address_of(document, number): number for number in document.present}
+        if unknown := [address for address in dead if address not in places]:
+            raise Failure(f"{unknown[0]} is not a member; the members are {', '.join(places)}")
+        numbers = [places[address] for address in dead]
+        if not set(numbers) <= set(document.dead):
+            following = recovered(document, numbers)
+            for number in numbers:
+                check_dead(directory, document, number, password)
+            replace_file(str(path), following.json)
+            document = following
     voters = [address for address, number in places.items() if number in dict(document.voters)]
     tell(as_json, {"epoch": document.epoch, "voters": voters, "warning": WARNING},
          f"epoch {document.epoch}: {', '.join(voters)} decide now. Start this node; the others hear of it "

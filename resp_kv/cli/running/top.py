@@ -10,6 +10,7 @@ from typing import NamedTuple
 from resp_kv.cli.output import print_table, say
 from resp_kv.cli.running.hot_keys import ask_hot_keys, show_hot_keys
 from resp_kv.cli.running.status import SECTIONS, look, row_of, show, verdict
+from resp_kv.resp.info import pairs_in
 
 EVERY_S = 1.0
 COMMANDS_SHOWN = 15
@@ -57,7 +58,7 @@ def counts(told):
 
 
 def counts_in(line):
-    fields = dict([pair.split("=") for pair in line.split(",")])
+    fields = pairs_in(line)
     return Counts(int(fields["calls"]), int(fields["usec"]), int(fields["failed_calls"]))
 
 

@@ -10,7 +10,7 @@ from rich.filesize import decimal as size
 
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
-from resp_kv.resp.info import fields_of_info
+from resp_kv.resp.info import fields_of_info, pairs_in
 
 ASK_S = 2.0
 UNKNOWN = -1
@@ -56,7 +56,7 @@ class Transfer(NamedTuple):
 def transfers_in(infos: Iterable[Mapping[str, str]]) -> list[Transfer]:
     found: dict[tuple[str, str], Transfer] = {}
     for line in [line for info in infos for name, line in info.items() if re.fullmatch(r"transfer\d+", name)]:
-        fields = dict(pair.partition("=")[::2] for pair in line.split(","))
+        fields = pairs_in(line)
         one = Transfer(f"{fields['ip']}:{fields['port']}", fields["reason"],
                        *[int(fields[name]) for name in NUMBERS])
         key = one.to, one.reason

@@ -2,11 +2,10 @@
 
 import json
 import os
-from datetime import UTC, datetime
 
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.key_text import key_in, key_text
-from resp_kv.cli.output import print_table, say
+from resp_kv.cli.output import print_table, say, time_text
 
 COLUMNS = ("node", "dc", "state", "has")
 
@@ -57,7 +56,3 @@ def holding(replica):
     expiry = ", now expired" if replica.get("expired") == "yes" else ""
     others = f", {replica['siblings']} siblings" if replica["siblings"] > 1 else ""
     return f"{what} {time_text(replica['time'])}{expiry}{others}"
-
-
-def time_text(unix_ms):
-    return f"{datetime.fromtimestamp(unix_ms / 1000, UTC):%Y-%m-%d %H:%M:%S} UTC"

@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import BinaryIO
 
 from engine.files.file_names import LOCK
+from resp_kv.atomic_file import sync_folder_of
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.files.data_folders import check_unused
 from resp_kv.cli.files.leftovers import is_abandoned, try_lock
-from resp_kv.cli.files.staging import sync
 from resp_kv.cli.output import escape
 
 PART = ".resp-kv-part"
@@ -42,7 +42,7 @@ def replacing(path: Path) -> Iterator[BinaryIO]:
             os.unlink(part)
         raise
     with contextlib.suppress(PermissionError):         # a folder that may be written, but not read
-        sync(path.parent)
+        sync_folder_of(path)
 
 
 def check_replaceable(path: Path) -> None:

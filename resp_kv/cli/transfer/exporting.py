@@ -15,7 +15,7 @@ from typing import Any
 from redis import RedisError
 
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.output import escape, progress, say
+from resp_kv.cli.output import escape, progress, warn
 from resp_kv.cli.transfer import rdb_file
 from resp_kv.cli.transfer.batches import for_each_batch, scan
 from resp_kv.cli.transfer.file_reader import FileText
@@ -50,9 +50,9 @@ def export(url, path, match=None, scans=False):
     except Interrupted as interrupt:
         sys.exit(interrupt.exit_code)
     if writer.disputed_key is not None:
-        say(f"resp-kv: warning: the stream {escape(writer.disputed_key)} has a value of a size that old and "
-            "new servers pack differently, so Redis before 8.8 and Valkey refuse this file. Load it into "
-            "those with resp-kv import FILE --to URL", file=sys.stderr)
+        warn(f"the stream {escape(writer.disputed_key)} has a value of a size that old and new servers pack "
+             "differently, so Redis before 8.8 and Valkey refuse this file. Load it into those with "
+             "resp-kv import FILE --to URL")
     return writer.keys
 
 

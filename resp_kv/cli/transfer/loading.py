@@ -5,7 +5,6 @@ ambiguous request is refused before the first write. If the target has keys that
 (target_keys.py), a reading in between compares them.
 """
 
-import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property, partial
 from itertools import groupby
@@ -13,7 +12,7 @@ from operator import itemgetter
 from typing import Any
 
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.output import escape, progress, say, tell
+from resp_kv.cli.output import escape, progress, tell, warn
 from resp_kv.cli.transfer import rdb_file
 from resp_kv.cli.transfer.batches import BATCH_BYTES, BATCH_KEYS, read_batches
 from resp_kv.cli.transfer.deleting import delete_keys, delete_libraries
@@ -51,7 +50,7 @@ def import_file(path: str, target_url: str, database: int | None = None, as_json
             live, codes = file.survey(now_ms, advance)
         warnings += file.warnings()
         for warning in [] if as_json else warnings:
-            say(f"resp-kv: warning: {warning}", file=sys.stderr)
+            warn(warning)
         if database is not None and database not in live:
             raise Failure(f"{escape(path)} has no keys in database {database}")
         plan = destinations(live if database is None else [database], target.database)

@@ -24,7 +24,7 @@ from pathlib import Path
 from struct import error as StructError
 from struct import pack
 
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.failure import Failure, as_failure
 from resp_kv.cli.output import escape
 from resp_kv.cli.transfer import other_files
 from resp_kv.cli.transfer.export_file import replacing
@@ -119,12 +119,8 @@ def opened(path):
         yield snapshot
 
 
-@contextlib.contextmanager
 def failures(path):
-    try:
-        yield
-    except (OSError, ValueError) as error:
-        raise Failure(f"cannot read {escape(path)}: {error}") from None
+    return as_failure(OSError, ValueError, prefix=f"cannot read {escape(path)}: ")
 
 
 class RdbFile:

@@ -81,12 +81,15 @@ class Value(NamedTuple):
         def later(deadline_ms: int) -> int:
             return deadline_ms and min(max(deadline_ms + ahead_ms, 1), DEADLINE_MS_MAX)
 
-        content = self.content
-        if content is not None and content.type == "hash":
-            fields = content.items
-            content = content._replace(items=lambda: (
-                (name, text, later(deadline_ms)) for name, text, deadline_ms in fields()))
-        return self._replace(deadline_ms=later(self.deadline_ms), content=content)
+        shifted = self.with_field_deadlines(lambda _, deadline_ms: later(deadline_ms))
+        return shifted._replace(deadline_ms=later(self.deadline_ms))
+
+    def with_field_deadlines(self, change: Callable[[bytes, int], int]) -> "Value":
+        if (content := self.content) is None or content.type != "hash":
+            return self
+        fields = content.items
+        return self._replace(content=content._replace(items=lambda: (
+            (name, text, change(name, deadline_ms)) for name, text, deadline_ms in fields())))
 
 
 def string_payload(text: bytes) -> bytes:

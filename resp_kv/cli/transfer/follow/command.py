@@ -14,7 +14,7 @@ from dataclasses import replace
 from redis import RedisError
 
 from resp_kv.cli.failure import Failure, complain
-from resp_kv.cli.output import escape
+from resp_kv.cli.output import escape, warn
 from resp_kv.cli.transfer.follow import rights
 from resp_kv.cli.transfer.follow.completing import complete_journal
 from resp_kv.cli.transfer.follow.errors import Resync, Unfit
@@ -23,7 +23,7 @@ from resp_kv.cli.transfer.follow.replacing import Options, Replacement
 from resp_kv.cli.transfer.follow.requests import Requests
 from resp_kv.cli.transfer.follow.scope import Scope, home_database
 from resp_kv.cli.transfer.follow.source.shards import Source
-from resp_kv.cli.transfer.follow.status import Reporter, Status, warn
+from resp_kv.cli.transfer.follow.status import Reporter, Status
 from resp_kv.cli.transfer.follow.switching.ending import Ending
 from resp_kv.cli.transfer.follow.switching.takeover import Takeover
 from resp_kv.cli.transfer.follow.target.databases import Databases

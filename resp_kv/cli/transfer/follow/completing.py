@@ -2,12 +2,12 @@
 
 from collections.abc import Callable
 
+from resp_kv.cli.output import warn
 from resp_kv.cli.transfer.follow.applying import Applier
 from resp_kv.cli.transfer.follow.errors import Resync
 from resp_kv.cli.transfer.follow.scope import Scope
 from resp_kv.cli.transfer.follow.source.link import Feed
 from resp_kv.cli.transfer.follow.source.stream import Stream
-from resp_kv.cli.transfer.follow.status import warn
 from resp_kv.cli.transfer.follow.steps import Steps
 from resp_kv.cli.transfer.follow.target.databases import Databases
 from resp_kv.cli.transfer.follow.target.journal import Header

@@ -10,8 +10,8 @@ from redis import ResponseError
 from redis.exceptions import NoPermissionError
 
 from resp_kv.cli.failure import Failure
+from resp_kv.cli.output import warn
 from resp_kv.cli.transfer.follow.source.shards import Source
-from resp_kv.cli.transfer.follow.status import warn
 from resp_kv.cli.transfer.follow.target.keys import RECORD
 from resp_kv.cli.transfer.follow.target.nodes import Nodes
 from resp_kv.cli.transfer.servers import is_denied

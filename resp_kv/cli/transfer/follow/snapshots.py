@@ -6,11 +6,10 @@ from typing import IO
 from redis import ResponseError
 
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.output import escape
+from resp_kv.cli.output import escape, warn
 from resp_kv.cli.transfer.file_reader import FileText
 from resp_kv.cli.transfer.follow.errors import WITHOUT_FOLLOWING
 from resp_kv.cli.transfer.follow.scope import Scope
-from resp_kv.cli.transfer.follow.status import warn
 from resp_kv.cli.transfer.follow.target.databases import Databases
 from resp_kv.cli.transfer.follow.target.keys import PREFIX
 from resp_kv.cli.transfer.rdb_file import RdbFile

@@ -1,10 +1,9 @@
 """What an import that follows prints: one line when its state changes, and one each second or so."""
 
-import sys
 import time
 from dataclasses import asdict, dataclass
 
-from resp_kv.cli.output import say, tell
+from resp_kv.cli.output import tell
 
 JSON_PERIOD_S, TEXT_PERIOD_S = 1.0, 5.0
 SWITCHED_NOTE = "start the applications with the new address"
@@ -46,7 +45,3 @@ class Reporter:
     def show(self, status: Status) -> None:
         self.shown, self.shown_s = (status.state, status.safe_to_switch), time.monotonic()
         tell(self.as_json, asdict(status), status.text())
-
-
-def warn(text: str) -> None:
-    say(f"resp-kv: warning: {text}", file=sys.stderr)

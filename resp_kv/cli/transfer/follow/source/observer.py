@@ -17,10 +17,10 @@ from typing import Any
 from redis import ResponseError
 
 from resp_kv.cli.connecting.links import exchange
-from resp_kv.cli.output import escape
+from resp_kv.cli.output import escape, warn
 from resp_kv.cli.transfer.follow.source.shards import Facts, facts_in
-from resp_kv.cli.transfer.follow.status import warn
 from resp_kv.config.addresses import Address
+from resp_kv.resp.info import pairs_in
 
 ANNOUNCED_PORT = 65_536          # no port is so high, so Sentinel does not add us to its replicas
 # The source may replicate these as DEL, UNLINK or HDEL, like an expiry.
@@ -78,7 +78,7 @@ class Observer:
     def warn_of_failures(self, statistics: Facts) -> None:
         rows = {name.lower(): row for name, row in statistics.items()}
         for name in FAILING_HALFWAY:
-            count = int(rows.get(f"cmdstat_{name}", "").partition("failed_calls=")[2].partition(",")[0] or 0)
+            count = int(pairs_in(rows.get(f"cmdstat_{name}", "")).get("failed_calls", 0))
             if (first := self.failures.setdefault(name, count)) is not None and count > first:
                 self.failures[name] = None
                 warn(HAS_FAILED.format(name.upper()))
@@ -126,8 +126,7 @@ def replicas_wanted(connection: Any) -> int:
 
 
 def replicas(facts: Facts) -> list[Facts]:
-    return [dict(pair.partition("=")[::2] for pair in text.split(","))
-            for name, text in facts.items() if name.removeprefix("slave").isdecimal()]
+    return [pairs_in(text) for name, text in facts.items() if name.removeprefix("slave").isdecimal()]
 
 
 def is_import(replica: Facts) -> bool:

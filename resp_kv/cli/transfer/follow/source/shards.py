@@ -13,7 +13,7 @@ from resp_kv.cli.output import escape
 from resp_kv.cli.transfer.follow.errors import WITHOUT_FOLLOWING
 from resp_kv.cli.transfer.servers import Server
 from resp_kv.config.addresses import Address
-from resp_kv.resp.info import fields_of_info
+from resp_kv.resp.info import fields_of_info, pairs_in
 
 RIGHTS = "+psync +replconf +info +ping"
 ASK_TIMEOUT_S = 5
@@ -71,7 +71,7 @@ class Source:
         """Raises RedisError. DBSIZE would need another right."""
         sections = [self.info(self.address_of(shard), "keyspace") for shard in range(self.shard_count)]
         rows = [facts.get(f"db{number}", "keys=0") for facts in sections for number in databases]
-        return sum([int(row.partition(",")[0].removeprefix("keys=")) for row in rows])
+        return sum([int(pairs_in(row)["keys"]) for row in rows])
 
     def check_layout(self) -> None:
         """Raise Failure if slots have moved or are moving, and RedisError if a master does not answer."""

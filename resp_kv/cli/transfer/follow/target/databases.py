@@ -68,7 +68,7 @@ class Databases:
             stored_ms = value.deadline_ms and self.deadlines.stored(database, value.key, value.deadline_ms)
             return [b"SET", value.key, text, *([b"PXAT", b"%d" % stored_ms] if stored_ms else [])]
         try:
-            prepared = prepare(with_field_deadlines(value, hold), self.nodes.server)
+            prepared = prepare(value.with_field_deadlines(hold), self.nodes.server)
         except Unreadable as error:
             raise not_stored(value, error) from None
         payload = prepared.value.payload if isinstance(prepared, Restore) else None
@@ -97,7 +97,7 @@ class Databases:
             except Failure as failure:
                 raise Refused(f"{failure}\n{START_ANEW}") from None
 
-        held = with_field_deadlines(value if value.is_string else value.decoded(), hold)
+        held = (value if value.is_string else value.decoded()).with_field_deadlines(hold)
         if held.unsupported:
             raise not_stored(value, f"resp-kv does not have the type {held.unsupported}")
         held = held._replace(deadline_ms=self.deadlines.stored_unlisted(value.deadline_ms, is_field=False),
@@ -226,14 +226,6 @@ def short_string(value: Value) -> bytes | None:
     except StructError:
         raise not_stored(value, "its value is damaged") from None
     return text
-
-
-def with_field_deadlines(value: Value, change: Callable[[bytes, int], int]) -> Value:
-    if (content := value.content) is None or content.type != "hash":
-        return value
-    fields = content.items
-    return value._replace(content=content._replace(items=lambda: (
-        (name, text, change(name, deadline_ms)) for name, text, deadline_ms in fields())))
 
 
 def pulsing(content: Content, pulse: Callable[[], None]) -> Content:

@@ -12,9 +12,8 @@ from urllib.parse import urlsplit
 
 from redis import ResponseError
 
-from resp_kv.cli.output import escape
+from resp_kv.cli.output import escape, warn
 from resp_kv.cli.transfer.follow.source.shards import facts_in
-from resp_kv.cli.transfer.follow.status import warn
 from resp_kv.cli.transfer.follow.target.lease import State
 from resp_kv.cli.transfer.follow.target.nodes import Nodes
 from resp_kv.commands.scripts.shelf import ENDED_IMPORT

@@ -27,12 +27,11 @@ def main() -> None:
         complain(problem, "--json" in sys.argv)
         sys.exit(1)
     try:
-        run = program(sys.argv[1:])
+        program(sys.argv[1:])()
     except ModuleNotFoundError as error:
         print(f"resp-kv: {error.name} is not installed: run `make build` and take "
               "`.venv/bin/resp-kv`", file=sys.stderr)
         sys.exit(1)
-    run()
 
 
 def program(arguments):

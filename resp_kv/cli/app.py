@@ -3,6 +3,8 @@
 `serve` reads its own arguments, because they are redis-server's and not options that a parser of
 options could know. Whatever is wrong ends in one line on standard error and exit code 1,
 or 64 for a mistake on the command line.
+
+A command imports what `status` does not need, since loading is most of the time that `status` takes.
 """
 
 import json
@@ -15,20 +17,14 @@ import typer
 from typer.completion import get_completion_script
 
 import resp_kv
-from resp_kv.cli import autoscale as autoscaling
-from resp_kv.cli import clock as clocks
-from resp_kv.cli import from_redis, inspection, pod, serving
+from resp_kv.cli import pod
 from resp_kv.cli.address_options import address_list
 from resp_kv.cli.backups import commands as backups
 from resp_kv.cli.command_line import hide_secrets
 from resp_kv.cli.connecting.urls import split_url
-from resp_kv.cli.destinations import check_file, check_folder
 from resp_kv.cli.failure import Failure, UsageFailure, told
-from resp_kv.cli.local import cluster as local_cluster
-from resp_kv.cli.local.layout import Wish
 from resp_kv.cli.output import say, tell
 from resp_kv.cli.running import bench as benches
-from resp_kv.cli.running import doctor as doctors
 from resp_kv.cli.running import reclaim as reclaims
 from resp_kv.cli.running import repair as repairs
 from resp_kv.cli.running import scrub as scrubs
@@ -88,6 +84,8 @@ def serve(context: typer.Context,
     With --test-config it only reads the configuration, and says what is wrong with it. With --new-cluster
     a node that has no data and no other node in cluster-seeds founds a cluster.
     """
+    from resp_kv.cli import serving
+
     serving.serve(context.args + ["--json"] * as_json)
 
 
@@ -137,6 +135,8 @@ def doctor(
 
     Exit code 0: nothing was found; 2: something was.
     """
+    from resp_kv.cli.running import doctor as doctors
+
     raise typer.Exit(doctors.doctor(at, password, as_json))
 
 
@@ -209,6 +209,8 @@ def config(
     as_json: Json = False,
 ) -> None:
     """Show what would differ with a redis.conf. Exit code 0: a node starts with it; 2: it does not."""
+    from resp_kv.cli import from_redis
+
     raise typer.Exit(from_redis.explain(redis_conf, as_json))
 
 
@@ -268,6 +270,10 @@ def local(
 
     Again on the same --dir, it starts the nodes that are missing and leaves the others alone.
     """
+    from resp_kv.cli.destinations import check_folder
+    from resp_kv.cli.local import cluster as local_cluster
+    from resp_kv.cli.local.layout import Wish
+
     if stop:
         local_cluster.stop(folder, as_json)
     else:
@@ -309,10 +315,7 @@ def import_(
     The source keeps running and is only read. A target with keys needs --delete,
     --merge or --resume. With --follow, applications pause only for the switch.
     """
-    from resp_kv.cli.transfer import (  # redis-py takes long to load, no server needs it
-        importing,
-        loading,
-    )
+    from resp_kv.cli.transfer import importing, loading
 
     if (switch or detach) and (not follow or (detach and (switch or delete))):
         raise UsageFailure(
@@ -360,6 +363,7 @@ def export(
 
     Load it into a cluster of any size with resp-kv import FILE, or into Redis.
     """
+    from resp_kv.cli.destinations import check_file
     from resp_kv.cli.transfer import exporting
 
     check_file(file)
@@ -387,6 +391,8 @@ def autoscale(
     as_json: Json = False,
 ) -> None:
     """Add nodes when the load rises, and remove them when it falls."""
+    from resp_kv.cli import autoscale as autoscaling
+
     autoscaling.autoscale(policy, folder, at, password, dry_run, as_json)
 
 
@@ -401,6 +407,9 @@ def check(
     as_json: Json = False,
 ) -> None:
     """Verify every byte of a data directory that no server is using."""
+    from resp_kv.cli import inspection
+    from resp_kv.cli.destinations import check_folder
+
     if salvage is None:
         inspection.check(directory, as_json)
     else:
@@ -420,6 +429,8 @@ def clock(
     as_json: Json = False,
 ) -> None:
     """Find or correct future timestamps in the data of a stopped node."""
+    from resp_kv.cli import clock as clocks
+
     if heal is None:
         clocks.show(directory, as_json=as_json)
     else:
@@ -430,6 +441,8 @@ def clock(
 def dump(file: Annotated[Path, typer.Argument(help="A log, table or manifest.")],
          as_json: Json = False) -> None:
     """Print what a file of a data directory holds, as lines of text."""
+    from resp_kv.cli import inspection
+
     inspection.dump(file, as_json)
 
 

@@ -10,7 +10,11 @@ import time
 from contextlib import suppress
 
 from cluster.placement.document import DocumentError, from_json
-from resp_kv.cli.failure import Failure
+from cluster.versions.restamp import Restamp
+from engine.entries.record import Record
+from engine.errors import EngineError
+from engine.rescue.restamp import count_after, restamp_directory
+from resp_kv.cli.failure import Failure, as_failure
 from resp_kv.cli.files.data_folders import check_own
 from resp_kv.cli.files.healing_note import Healing, last_healing, note_healing
 from resp_kv.cli.output import say, shell_word, tell, time_text
@@ -57,7 +61,7 @@ def heal(directory, moment=None, now_ms=None, as_json=False):
 def _store_time_ms(directory):
     """The time that a node would start with, which is ahead of the system clock after a step back."""
     check_own(directory)
-    with _failures():
+    with as_failure(EngineError, OSError):
         text = read_file(os.path.join(directory, DOCUMENT))
         setting = stored_setting(str(directory))
     with suppress(DocumentError):          # a document that cannot be read is too old for a shift, or lost
@@ -66,11 +70,8 @@ def _store_time_ms(directory):
 
 
 def _restamped(directory, moment_ms):
-    from cluster.versions.restamp import Restamp
-    from engine.rescue.restamp import restamp_directory
-
     restamp = Restamp(moment_ms)
-    with _failures():
+    with as_failure(EngineError, OSError):
         return restamp_directory(str(directory), restamp.after_hlc, _Change(restamp), disk=_disk(directory))
 
 
@@ -89,19 +90,14 @@ class _Change:
         self.restamp, self.hlc = restamp, restamp.hlc
 
     def __call__(self, record):
-        from engine.entries.record import Record
-
         hlc, actor, deadline_ms, annotation, _, value = self.restamp.version(
             record.hlc, record.actor, record.deadline_ms, record.annotation, record.deleted, record.value)
         return Record(record.key, value, hlc, actor, deadline_ms, annotation, record.kind)
 
 
 def _counted(directory, moment_ms):
-    from cluster.versions.restamp import Restamp
-    from engine.rescue.restamp import count_after
-
     check_own(directory)
-    with _failures():
+    with as_failure(EngineError, OSError):
         return count_after(str(directory), Restamp(moment_ms).after_hlc, disk=_disk(directory))
 
 
@@ -111,16 +107,3 @@ def _moment(text, now_ms):
     if not text.isdigit() or not 0 < int(text) <= now_ms:
         raise Failure(f"'{text}' is not a past time in Unix milliseconds, such as {now_ms}")
     return int(text)
-
-
-class _failures:
-    """What stops the engine, as one line."""
-
-    def __enter__(self):
-        pass
-
-    def __exit__(self, kind, error, trace):
-        from engine.errors import EngineError
-
-        if isinstance(error, (EngineError, OSError)):
-            raise Failure(error) from None

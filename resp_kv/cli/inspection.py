@@ -4,8 +4,12 @@ import os
 import sys
 
 from cluster.versions.version import Version
+from engine.errors import DirectoryInUse, EngineError
+from engine.rescue.check import DamagedDirectory, check_directory, dump_file
+from engine.rescue.salvage import salvage_directory
 from resp_kv.cli.failure import Failure, as_failure
 from resp_kv.cli.files.data_folders import check_readable
+from resp_kv.cli.files.salvaging import copy_small_files, note_losses
 from resp_kv.cli.files.staging import staged
 from resp_kv.cli.output import console, escape, progress, say, tell
 from resp_kv.cli.signals import cleaning_up_on_signals
@@ -13,16 +17,15 @@ from resp_kv.cli.signals import cleaning_up_on_signals
 
 def check(directory, as_json=False):
     """Prints what was verified, then every damage; Failure when there is one."""
-    engine_check, errors = _engine()
     check_readable(directory)
     try:
         with progress("checking"):
-            report, damages = engine_check.check_directory(str(directory)).splitlines(), []
-    except engine_check.DamagedDirectory as found:
+            report, damages = check_directory(str(directory)).splitlines(), []
+    except DamagedDirectory as found:
         report, damages = found.report, found.damages
-    except errors.DirectoryInUse as error:
+    except DirectoryInUse as error:
         raise Failure(f"{error}: stop the node first") from None
-    except (errors.EngineError, OSError) as error:
+    except (EngineError, OSError) as error:
         raise Failure(error) from None
     tell(as_json, {"whole": not damages, "damages": damages, "report": report}, "\n".join(report))
     if not as_json:
@@ -33,12 +36,8 @@ def check(directory, as_json=False):
 
 def salvage(directory, target, as_json=False):
     """Puts what can be read into `target`, prints every loss; Failure when there is one."""
-    _, errors = _engine()
     check_readable(directory)
-    from engine.rescue.salvage import salvage_directory
-    from resp_kv.cli.files.salvaging import copy_small_files, note_losses
-
-    with (as_failure(errors.EngineError, OSError), cleaning_up_on_signals(as_json), staged(target) as stage,
+    with (as_failure(EngineError, OSError), cleaning_up_on_signals(as_json), staged(target) as stage,
           progress("salvaging")):
         result = salvage_directory(str(directory), str(stage))
         result.lost += copy_small_files(directory, stage)
@@ -57,13 +56,12 @@ def dump(file, as_json=False):
     """Prints a log, a table or a manifest as lines, up to the first damage."""
     if not file.is_file():
         raise Failure(f"{file} is not a file")
-    engine_check, errors = _engine()
     try:
-        for line in engine_check.dump_file(str(file), deadline_text=_expiry_text):
+        for line in dump_file(str(file), deadline_text=_expiry_text):
             tell(as_json, {"line": line}, escape(line))
     except BrokenPipeError:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # `| head` had enough
-    except (errors.EngineError, OSError, ValueError) as error:
+    except (EngineError, OSError, ValueError) as error:
         raise Failure(error) from None
 
 
@@ -78,12 +76,3 @@ def _print_damages(damages, otherwise):
         screen.print(escape(damage), style="bold red", soft_wrap=True)
     if not damages:
         say(otherwise)
-
-
-def _engine():
-    try:
-        import engine.errors
-        import engine.rescue.check
-    except ImportError as error:
-        raise Failure(f"the compiled module {error.name} is missing: run `make build`") from None
-    return engine.rescue.check, engine.errors

@@ -27,7 +27,6 @@ from typing import Annotated, Any
 
 import typer
 
-from resp_kv.cli import departure
 from resp_kv.cli.address_options import one_address
 from resp_kv.cli.asking import Connection, LoginRefused, MissingRight
 from resp_kv.cli.failure import Failure
@@ -46,6 +45,8 @@ Folder = Annotated[Path, typer.Argument(help="The node's data folder.")]
 @app.command()
 def prepare(folder: Folder) -> None:
     """Before the node starts: empty the folder of one that has handed over its data and left."""
+    from resp_kv.cli import departure
+
     if departure.may_be_emptied(folder):
         departure.empty(folder)
         say("the node that had this volume has left the cluster: a new one begins")
@@ -63,6 +64,8 @@ def stop(
 ) -> None:
     """Before the pod is stopped: leave the cluster if the set shall have fewer pods, and otherwise wait until
     the other nodes can do without this one."""
+    from resp_kv.cli import departure
+
     name, _, number = socket.gethostname().rpartition("-")
     wait = partial(wait_for_turn, at, password, wait_s, partial(is_shut_down, name))
     try:
@@ -80,6 +83,8 @@ def stop(
 
 
 def leave(folder: Path, at: str, password: str) -> None:
+    from resp_kv.cli import departure
+
     try:
         with departure.sent_away(folder), Connection(at, password) as node:
             node.ask("KV.LEAVE")

@@ -16,6 +16,7 @@ PORT_MAX = 65_535
 OTHER_PORTS = ("port", "tls-port", "shared-port", "sentinel-port", "sentinel-read-port", "metrics-port",
                "console-port")
 NAMES = {"*": ANY_IPV4, "::*": ANY_IPV6}
+TOOL_NAME = "resp-kv-tool"     # the client name of the tools, which ask no Sentinel and are never sent to one
 
 Address = tuple[str, int]
 

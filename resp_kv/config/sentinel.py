@@ -9,7 +9,6 @@ from resp_kv.config.kinds import Kind
 
 # Events and INFO separate a name from what follows by blanks, commas and equals signs.
 NAME = re.compile(r"[A-Za-z0-9._:-]{1,128}")
-TOOL_NAME = "resp-kv-tool"     # the client name of the tools, which ask no Sentinel and are never sent to one
 
 
 class Masters(dict[str, int | None]):

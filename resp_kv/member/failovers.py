@@ -14,7 +14,7 @@ from typing import Any
 
 from cluster.placement.cluster_version import APPOINTED_MASTERS
 from resp_kv.commands.connections.client import age_s
-from resp_kv.config.sentinel import TOOL_NAME
+from resp_kv.config.addresses import TOOL_NAME
 from resp_kv.errors import CommandError
 from resp_kv.node.consistency import has_own_levels
 from resp_kv.sentinel.directory import NO_SUCCESSOR

@@ -29,6 +29,7 @@ PROGRAM = [sys.executable, "-m", "resp_kv"]
 PRELOADED = {"server": ("resp_kv.cli.serving", "resp_kv.shell.server", "resp_kv.shell.cluster.cluster_shell",
                         "resp_kv.documents.jsonpath_dialect", "orjson", "pydantic_core"),
              "tools": ("resp_kv.cli.app", "resp_kv.cli.backups.merging", "resp_kv.cli.backups.restoring",
+                       "resp_kv.cli.running.doctor", "resp_kv.cli.inspection", "resp_kv.cli.from_redis",
                        "resp_kv.cli.backups.taking", "resp_kv.cli.transfer.exporting",
                        "resp_kv.cli.transfer.follow.command", "resp_kv.cli.transfer.importing",
                        "rich.console", "rich.progress", "rich.table")}

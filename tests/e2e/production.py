@@ -10,7 +10,7 @@ from pathlib import Path
 
 import redis
 
-from resp_kv.config.sentinel import TOOL_NAME
+from resp_kv.config.addresses import TOOL_NAME
 from tests.e2e import forking
 from tests.e2e.guide import Guide
 from tests.e2e.server import ROOT, Node, eventually

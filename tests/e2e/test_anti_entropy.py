@@ -10,7 +10,7 @@ from cluster.placement.keys import DATABASE_AT, RECEIPTS
 from cluster.repair.rate import BURST_BYTES
 from cluster.versions.state import from_record
 from engine import Engine
-from resp_kv.config.sentinel import TOOL_NAME
+from resp_kv.config.addresses import TOOL_NAME
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.server import eventually
 

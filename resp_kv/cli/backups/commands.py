@@ -8,9 +8,7 @@ import typer
 
 from resp_kv.cli.address_options import member_name
 from resp_kv.cli.backups.target import Target
-from resp_kv.cli.destinations import check_folder
 from resp_kv.cli.failure import UsageFailure
-from resp_kv.cli.local.layout import PORT
 from resp_kv.cli.output import warn
 from resp_kv.cli.running.topology import HERE, At, Json, Password
 from resp_kv.cli.signals import cleaning_up_on_signals
@@ -34,6 +32,7 @@ def backup(
     Nodes may be down, as long as each partition has a majority of complete replicas.
     """
     from resp_kv.cli.backups import points, taking
+    from resp_kv.cli.destinations import check_folder
 
     if verify and (shown or keep or every):
         raise UsageFailure(
@@ -81,6 +80,8 @@ def restore(
     With --to, keys of the same name are overwritten. All other keys stay as they are.
     """
     from resp_kv.cli.backups import merging, points, restoring
+    from resp_kv.cli.destinations import check_folder
+    from resp_kv.cli.local.layout import PORT
 
     selection = merging.Selection(db, tuple(key or ()), match)
     if bool(to) == bool(folder) or str(folder).startswith(("redis:", "rediss:", "unix:")):

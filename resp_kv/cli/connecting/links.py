@@ -10,7 +10,7 @@ from redis.utils import get_lib_version
 
 from resp_kv import __version__
 from resp_kv.cli.failure import Rejected
-from resp_kv.config.sentinel import TOOL_NAME
+from resp_kv.config.addresses import TOOL_NAME
 
 Options = Mapping[str, Any]                # of redis-py's connections
 

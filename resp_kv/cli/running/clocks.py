@@ -8,8 +8,6 @@ from collections.abc import Iterator, Mapping
 
 from humanize import naturaldelta
 
-from cluster.members.clock_jumps import STEADY_MS
-
 Told = Mapping[str, Mapping[str, str]]
 
 NEAR_MS = 500                  # the default of max-clock-drift, for a node that does not report its own
@@ -43,6 +41,8 @@ def largest_group(leads_ms: Mapping[str, int], told: Told) -> list[str]:
 
 
 def about_shared_step(sharers: Told, lead_ms: int, member_count: int) -> str:
+    from cluster.members.clock_jumps import STEADY_MS
+
     subject = "clocks of {} are" if len(sharers) > 1 else "clock of {} is"
     fact = f"the system {subject.format(', '.join(sharers))} {offset(lead_ms)} the cluster's time"
     if lead_ms < 0:

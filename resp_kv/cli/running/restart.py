@@ -11,7 +11,6 @@ from resp_kv.cli.failure import Failure, Rejected
 from resp_kv.cli.output import progress, tell
 from resp_kv.cli.running.status import Sight, info_of, is_joining, look
 from resp_kv.cli.running.upgrade import next_step
-from resp_kv.shell import rehearsal
 
 LOOK_S = 0.2
 REPORT_S = 5.0                 # between two lines of progress
@@ -96,6 +95,8 @@ def hindrance(sight: Sight) -> str:
 
 def restart_one(address, password):
     """Its version afterwards."""
+    from resp_kv.shell import rehearsal
+
     with Connection(address, password, rehearsal.TIMEOUT_S + 10) as node:
         before = info_of(node, "server")
         try:

@@ -11,7 +11,7 @@ from resp_kv.cli.asking import NoAnswer
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.key_text import as_text
 from resp_kv.cli.output import escape
-from resp_kv.config.sentinel import TOOL_NAME
+from resp_kv.config.addresses import TOOL_NAME
 
 RECENT_S = 3600
 ENTRIES_MAX = 10_000               # of each node

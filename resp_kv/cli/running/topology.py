@@ -14,6 +14,7 @@ from typing import Annotated, Any
 import typer
 from rich.filesize import decimal as size
 
+from cluster.placement.copies import shown as shown_copies
 from resp_kv.cli.address_options import member_name, one_address, repeated_address
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
@@ -22,7 +23,6 @@ from resp_kv.cli.running import restart as restarts
 from resp_kv.cli.running import upgrade as upgrades
 from resp_kv.cli.running.advice import ASK_S, Adviser
 from resp_kv.cli.running.transfers import ask_for_obstacles, ask_for_transfers
-from resp_kv.config.kinds import Copies
 
 WATCH_S = 0.5
 REPORT_S = 5.0                 # between two lines of progress where there is no terminal
@@ -213,7 +213,7 @@ def _left(shown):
 
 
 def _say_copies(shown):
-    factor, copies = Copies().show(shown["replication"]), shown["copies"]
+    factor, copies = shown_copies(shown["replication"]), shown["copies"]
     shortage = shown.get("shortage")
     adviser = Adviser(topology=shown)
     if adviser.is_one_server():

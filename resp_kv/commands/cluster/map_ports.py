@@ -14,8 +14,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from cluster.placement.cluster_version import CLIENT_PORT_BY_DEFAULT
-from resp_kv.config.addresses import founding_version, has_both_protocols, speaks_tls
-from resp_kv.config.sentinel import TOOL_NAME
+from resp_kv.config.addresses import TOOL_NAME, founding_version, has_both_protocols, speaks_tls
 from resp_kv.errors import CommandError
 from resp_kv.node.cluster_view import DOWN, NodeLine
 

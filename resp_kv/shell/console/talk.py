@@ -13,7 +13,7 @@ from typing import Any
 from redis import ResponseError
 from redis._parsers import Encoder, _AsyncRESP3Parser
 
-from resp_kv.config.sentinel import TOOL_NAME
+from resp_kv.config.addresses import TOOL_NAME
 from resp_kv.resp.encoding import encoded_commands
 
 ANSWER_S = 10.0

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import redis
 
-from resp_kv.config.sentinel import TOOL_NAME
+from resp_kv.config.addresses import TOOL_NAME
 from tests.e2e.cluster import Cluster
 from tests.e2e.server import ROOT, eventually
 from tests.e2e.two_servers import free_port

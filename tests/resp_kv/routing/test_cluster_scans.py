@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.placement.keys import slot_of
-from resp_kv.config.sentinel import TOOL_NAME
+from resp_kv.config.addresses import TOOL_NAME
 from resp_kv.messages.channels import PATTERN, PLAIN, SHARD
 from resp_kv.resp.encoding import encoded_commands
 from resp_kv.routing.scan import map_readers

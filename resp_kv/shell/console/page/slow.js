@@ -4,7 +4,7 @@ import { askAll, sentence } from "./asking.js";
 import { keyText } from "./key_text.js";
 import { at, counted, duration, fill, moment, write } from "./showing.js";
 
-const TOOL_NAME = "resp-kv-tool";          // as in config/sentinel.py
+const TOOL_NAME = "resp-kv-tool";          // as in config/addresses.py
 const ENTRIES = "1024";
 const ROWS_OF_CAUSE = 5, ROWS_MAX = 30, LONGEST_ROWS = 3, LETTERS_MAX = 120;
 

@@ -4,9 +4,8 @@ from contextlib import closing
 
 import pytest
 
-from resp_kv.config.addresses import announced_cluster_client_port, cluster_client_port
+from resp_kv.config.addresses import TOOL_NAME, announced_cluster_client_port, cluster_client_port
 from resp_kv.config.config import Config
-from resp_kv.config.sentinel import TOOL_NAME
 from tests.resp_kv.mapped import Mapped
 
 CERTIFICATE = "tls-cert-file x; tls-auth-clients no"

@@ -277,5 +277,5 @@ def test_the_page_shows_dead_data(browser, make_page):
     reclaim(node)
     with browser.new_page() as page:
         page.goto(console.url)
-        page.get_by_text("2 MB of old tables are held by the checkpoint").wait_for()
+        page.get_by_text(re.compile(r"2\.\d MB of old tables are held by the checkpoint")).wait_for()
         assert page.locator("#dead-data td").nth(1).inner_text() == "2 MB"

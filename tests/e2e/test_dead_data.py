@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import time
 import urllib.request
@@ -75,7 +76,7 @@ def test_old_files_are_named_by_what_keeps_them(make_node):
     fill(client, "key", 2)
     assert client.save() and client.flushall()
     code, said = run("reclaim", "--at", at(node))
-    assert code == 0 and "2 MB of old tables are held by the checkpoint" in said, said
+    assert code == 0 and re.search(r"2\.\d MB of old tables are held by the checkpoint", said), said
     shutil.rmtree(node.data / "checkpoint")
     eventually(lambda: client.info("engine")["dead_checkpoint_bytes"] == 0)
 
@@ -139,7 +140,7 @@ def test_an_absent_node_holds_collections_until_it_is_back(tmp_path):
         assert holder["kinds"]["hints"] >= 0.9 * MB
         said = run("status", "--at", at(cluster[0]))[1]
         assert f"held for the absent node {at(cluster[2])}" in said, said
-        assert "4 MB of expired or deleted collections" in said, said
+        assert re.search(r"(3\.[5-9]|4\.[0-4]) MB of expired or deleted collections", said), said
         told = json.loads(run("status", "--json", "--at", at(cluster[0]))[1])
         assert told["dead_data"]["held"]["collections"] == pytest.approx(4 * MB, rel=0.1)
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=60) as page:

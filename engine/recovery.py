@@ -54,9 +54,6 @@ def recover(workplace, has_failed_sync=False):
             raise DamagedFile(f"{directory}/{CURRENT}", 0, "there are tables, but no CURRENT")
         state = State()
     names = own_names(disk, directory, listed, state)
-    for name in names:
-        if number_of(name) or name == CURRENT:
-            disk.make_private(f"{directory}/{name}")
     workplace.start_numbers(max([state.next, *(number_of(name) + 1 for name in names)]),
                             frozenset(map(number_of, listed)))
     version = open_version(workplace, state)

@@ -99,7 +99,6 @@ cdef extern from *:
 
 PRIVATE_FILE = 0o600
 PRIVATE_FOLDER = 0o700
-cdef int OTHERS = 0o077
 # Btrfs, ZFS, bcachefs, F2FS and NILFS, as statfs names them.
 COPY_ON_WRITE = (0x9123683E, 0x2FC12FC1, 0xCA451A4E, 0xF2F52010, 0x3434)
 
@@ -318,12 +317,6 @@ cdef class Disk:
     def make_directory(self, str path):
         """Creates the folder, and those above it, unless they are there."""
         os.makedirs(path, PRIVATE_FOLDER, exist_ok=True)
-
-    def make_private(self, str path):
-        """Takes the rights of everybody but the owner from a file that an older version has made."""
-        mode = os.stat(path).st_mode
-        if mode & OTHERS:
-            os.chmod(path, mode & 0o7700)
 
     def sync_directory(self, str path, File folder=None):
         """Makes creations, renames and removals in the folder durable. Who has it open already needs

@@ -7,8 +7,7 @@ The node id is drawn once. So is the name of the disk, which stays with the data
 its own gets its old id back. The generation grows at every start, before the first write, so that a
 node that lost an unsynced tail never gives two different writes the same dot. `databases` says
 which physical number each logical database has (cluster/placement/databases.py); SWAPDB exchanges two,
-and `swaps` counts that for backups. Format 2 has the fields of format 1. It keeps earlier releases out, which
-would take today's large collections for empty ones.
+and `swaps` counts that for backups.
 
 `history` tells backups whether one log continues another. It begins as the name of the disk, and stays when
 the disk is renamed.
@@ -21,7 +20,7 @@ import secrets
 from cluster.placement.databases import SPREAD
 from cluster.versions.hlc import actor_of
 from resp_kv.shell.durable_file import NO_SPACE, replace_file
-from resp_kv.shell.migration.raising import implied_disk
+from resp_kv.shell.migration.node_file import completed
 
 FILE, FORMAT = "node.json", 2
 
@@ -52,21 +51,18 @@ class Identity:
         try:
             with open(self.path, encoding="utf-8") as file:
                 stored = json.load(file)
-            if stored["format"] not in (1, FORMAT):
+            if stored["format"] not in range(1, FORMAT + 1):
                 raise IdentityError(f"{self.path} has format {stored['format']}, this version of "
                                     f"resp-kv reads format {FORMAT}: use a newer one")
+            stored = completed(stored)
             self.node_id, self.generation = str(stored["node_id"]), int(stored["generation"])
-            self.disk = str(stored["disk"]) if "disk" in stored else implied_disk(self.node_id)
-            self.history = str(stored.get("history", self.disk))
-            self.swaps = int(stored.get("swaps", 0))
-            numbers = [int(number) for number in stored["databases"]]
+            self.disk, self.history = str(stored["disk"]), str(stored["history"])
+            self.databases, self.swaps = stored["databases"], int(stored["swaps"])
         except FileNotFoundError:
             return
         except (ValueError, KeyError, TypeError) as error:
             raise IdentityError(f"{self.path} is damaged ({error}): put back a copy of it, or "
                                 "remove it to start as a new node with the same data") from None
-        unused = [number for number in SPREAD if number not in numbers]
-        self.databases = (numbers + unused)[:len(SPREAD)]
 
     def write(self):
         """Replace the file, durably."""

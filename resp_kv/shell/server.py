@@ -53,6 +53,8 @@ from resp_kv.shell.member_folder import refuse_member
 from resp_kv.shell.memory import make_threads_frugal, settle_memory
 from resp_kv.shell.migration.items import migrate_items
 from resp_kv.shell.migration.own_records import migrate_own_records
+from resp_kv.shell.migration.permissions import make_private
+from resp_kv.shell.migration.saved_users import migrate_saved_users
 from resp_kv.shell.periodic import until_next
 from resp_kv.shell.preflight import CannotStart, bind_to_path, bound, cannot_listen
 from resp_kv.shell.reached_time import ReachedTime
@@ -247,6 +249,7 @@ class Server:
         self.engine_options = engine_options(self.config, total_bytes(self.directory))
         options = within_bound(self.engine_options, self.config.eviction_bytes)
         self.engine = Engine.open(self.directory, options, disk=disk)
+        make_private(self.engine)
         recovered_sequence = self.engine.written_sequence
         UndoFile(self.directory, self.engine).recover()
         for report in self.engine.reports:
@@ -315,6 +318,7 @@ class Server:
         if self.config.get("cluster-enabled"):
             from resp_kv.shell.cluster.cluster_shell import ClusterShell  # it takes memory
 
+            migrate_saved_users(self.directory, self.node)
             self.cluster = ClusterShell(self, store, shared)
             self.cluster.open(recovered_sequence)
         system_time = self.lone_time.system_time if alone else self.cluster.cluster_node.clock_jumps

@@ -7,7 +7,7 @@ nothing that was changed meanwhile. That also holds if saves have filled the fil
 was emptied again. But an old content that only deletes users from a filled file is an edit: it revives
 nobody, and ignoring it would leave those users their access.
 
-The fields in users.json, which 0.5.0 ignores:
+The fields in users.json:
 
     "files":   {file: values}       what each file said when this node last read or wrote it
     "emptied": {file: [values]}     what a file said each time before it was emptied, the latest last, until
@@ -18,16 +18,8 @@ import logging
 from typing import Any
 
 from resp_kv.member.host import Sources
-from resp_kv.users.origins import ACL_FILE, MAIN_FILE, ByFile, implied_default
-from resp_kv.users.versions import (
-    DEFAULT_LOGIN,
-    LOGIN,
-    REQUIREPASS,
-    RIGHTS,
-    Values,
-    names_in,
-    values_in,
-)
+from resp_kv.users.origins import ACL_FILE, ByFile, implied_default
+from resp_kv.users.versions import DEFAULT_LOGIN, REQUIREPASS, RIGHTS, Values, values_in
 
 log = logging.getLogger("resp_kv.users")
 
@@ -47,25 +39,11 @@ class EmptiedFiles:
     def fields(self) -> dict[str, Any]:
         return {"files": self.files, "emptied": self.emptied}
 
-    def take(self, fields: Any, known: Values) -> None:
-        """`known` is what all files together last said."""
-        files = by_file_in(fields["files"]) if "files" in fields else self.attributed(known)
+    def take(self, fields: Any) -> None:
+        files = {file: values_in(values) for file, values in fields["files"].items()}
         emptied = {file: list(map(values_in, contents))
                    for file, contents in fields.get("emptied", {}).items() if contents}
         self.files, self.emptied = files, emptied
-
-    def attributed(self, known: Values) -> ByFile:
-        """Releases before 0.6.0 did not record the files, so assume those that have such lines now."""
-        implied, present = implied_default(self.users, known.get(REQUIREPASS, ())), self.sources.by_file()
-        is_implied = all(known.get(key) == rules for key, rules in implied.items())
-        users = {key: rules for key, rules in known.items()
-                 if rules and key.startswith((LOGIN, RIGHTS)) and not (is_implied and key in implied)}
-        usual_file = ACL_FILE if self.users.config.get("aclfile") else MAIN_FILE
-        files = {next((file for file in present if names_in(present[file])), usual_file): users}
-        if known.get(REQUIREPASS):
-            file = next((file for file in present if REQUIREPASS in present[file]), MAIN_FILE)
-            files.setdefault(file, {})[REQUIREPASS] = known[REQUIREPASS]
-        return files
 
     # -- reading the files --------------------------------------------------------------------
 
@@ -146,7 +124,3 @@ class EmptiedFiles:
 def only_deletes_users(before: Values, after: Values) -> bool:
     """The user `default` does not count, since it is open without its line."""
     return after.items() < before.items() and not {DEFAULT_LOGIN, REQUIREPASS} & (before.keys() - after)
-
-
-def by_file_in(fields: Any) -> ByFile:
-    return {file: values_in(values) for file, values in fields.items()}

@@ -7,7 +7,7 @@
 last read or wrote them, with the timestamp that each key had then. Whatever they say differently at the next
 start is an edit. `written` has the timestamps of the saves that those files have received.
 `permanent` says that the node shares whatever its directives say, and `levels` that `sources` includes the
-levels. Release 0.4.0 ignores both. emptied.py adds fields that tell an empty file from an edit.
+levels. emptied.py adds fields that tell an empty file from an edit.
 `times` dates the files (shell/users/edit_times.py), and may be absent.
 
 Only a settled set is stored. A node that has none starts from the operator's files alone. Between a
@@ -79,7 +79,7 @@ class SavedUsers:
         user_set = UserSet(baseline_in(fields["baseline"]), entries_in(fields["saved"]))
         written = {key: int(at_ms) for key, at_ms in fields["written"].items()}
         known = entries_in(fields["sources"])
-        self.emptied.take(fields, {key: entry.rules for key, entry in known.items()})
+        self.emptied.take(fields)
         self.sources.resume_times(fields.get("times", {}))
         self.known, self.written = known, written
         self.user_set = user_set
@@ -89,7 +89,7 @@ class SavedUsers:
     def take_acceptance(self, fields: Any) -> None:
         """What an emptied file has lost since then must not count as a change of this node."""
         number, before = int(fields["accepted"]), values_in(fields["sources"])
-        self.emptied.take(fields, before)
+        self.emptied.take(fields)
         self.emptied.examine()
         now = values_of(self.node.users)
         self.accepted = number, before | {key: now.get(key, ()) for key in self.emptied.kept()}

@@ -8,9 +8,10 @@ from cluster.items.leaves import versions_of_items, versions_of_leaf
 from cluster.items.listing import Listing
 from cluster.items.replica import merge_items
 from cluster.placement.keys import head_key
+from cluster.storage.zones import KEYS
 from cluster.versions.joining import without_items
 from cluster.versions.state import from_record
-from resp_kv.shell.storage.conversion import END_OF_SLOTS, ITEMS_FORMAT_KEY, Conversion, log, walked
+from resp_kv.shell.storage.conversion import ITEMS_FORMAT_KEY, Conversion, log, walked
 
 CLOCK_ENTRIES_MAX = 1 << 20
 
@@ -28,7 +29,7 @@ class MemberConversion(Conversion):
     def from_leaves(self) -> Iterator[None]:
         start, stored, is_wanted = b"", None, True
         while start is not None:
-            found = walked(self.store, Listing(start, END_OF_SLOTS, leaves=True))
+            found = walked(self.store, Listing(start, KEYS[1], leaves=True))
             for leaf in found.versions:
                 if head_key(leaf.key) != stored:
                     stored = head_key(leaf.key)

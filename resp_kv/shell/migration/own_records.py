@@ -40,9 +40,11 @@ def add_tenures(store: Any) -> None:
 
 def move_pops(store: Any) -> None:
     """A crash may leave a pop in both logs, and it must not be put back twice."""
+    pops = pop_log.PopLog(store, Clock(store.greatest_hlc() >> 16))
+    moved = set(pops.recovered.values())
     for record in store.engine.scan(FIRST_EARLIER_POP, pop_log.PREFIX):
         if record.value:
-            pops = pop_log.PopLog(store, Clock(store.greatest_hlc() >> 16))
-            if record.value not in pops.recovered.values():
+            if record.value not in moved:
                 pops.add(record.value)
+                moved.add(record.value)
             store.keep(record.key, record.hlc + 1, b"")

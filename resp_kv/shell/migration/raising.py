@@ -16,7 +16,6 @@ import json
 import os
 from collections.abc import Sequence
 from dataclasses import replace
-from hashlib import sha1
 
 from cluster.members.gossip_format import BadGossip
 from cluster.placement.assignment import at_rest
@@ -30,6 +29,7 @@ from cluster.topology.format import decode_answer, encode_answer
 from cluster.topology.upgrade import FILE as PROMISE_FILE
 from cluster.topology.voter import FILE as VOTES_FILE
 from resp_kv.shell.durable_file import read_file, replace_file
+from resp_kv.shell.migration.node_file import implied_disk
 
 
 def older_document(directory: str, databases: Sequence[int]) -> Document:
@@ -84,11 +84,3 @@ def converted(text: bytes, databases: tuple[int, ...]) -> Document | None:
     except (KeyError, TypeError, AttributeError) as error:
         raise DocumentError(f"the topology document is damaged: {error}") from None
     return document
-
-
-def implied_disk(node_id: str) -> str:
-    """Return the disk name of a folder from before disks had names.
-
-    A vote counts only on the disk that the document names. Every member can compute this name for every
-    other, so a majority can change the topology even if some node never returns from the upgrade."""
-    return sha1(node_id.encode()).hexdigest()[:16]

@@ -20,6 +20,7 @@ from cluster.items.layout import prefix_of, put_version, stored_at
 from cluster.placement.keys import DATABASE_AT, named_in, stored_key
 from cluster.repair.origin import mark_as_member
 from cluster.storage.residents import location_of
+from cluster.storage.zones import ITEMS, KEYS
 from cluster.versions.head import decode_head, head_record
 from engine.entries.record import DELETE, PUT, Record
 from resp_kv.shell.storage.conversion_walks import LargeHeads
@@ -27,15 +28,13 @@ from resp_kv.shell.storage.conversion_walks import LargeHeads
 log = logging.getLogger("resp_kv.server")
 
 ITEMS_PER_PORTION = 1000
-FIRST_ITEM, END_OF_ITEMS, END_OF_SLOTS = b"\x80", b"\xc0", b"\x40"
 ITEMS_FORMAT_KEY = b"\xc0items"    # exists once no collection of another form is left
-SWAP_AREA = b"\xd0", b"\xe0"       # where an earlier release kept working copies
 REPORT_EVERY_S = 5.0
 
 
 def needs_conversion(engine: Any) -> bool:
     """Return whether a node that was alone has large collections to convert."""
-    return engine.get(ITEMS_FORMAT_KEY) is None and any(True for _ in engine.scan(FIRST_ITEM, END_OF_ITEMS))
+    return engine.get(ITEMS_FORMAT_KEY) is None and any(True for _ in engine.scan(*ITEMS))
 
 
 def mark_converted(store: Any) -> None:
@@ -80,9 +79,7 @@ class Conversion:
                 self.store.commit()
                 self.report_progress()
                 yield
-        if any(True for _ in self.engine.scan(*SWAP_AREA)):
-            self.engine.drop(*SWAP_AREA)
-        self.store.note_replaced(b"", END_OF_SLOTS)
+        self.store.note_replaced(*KEYS)
         mark_converted(self.store)
         self.store.commit()
         if self.collections:
@@ -99,7 +96,7 @@ class Conversion:
     def from_single_node(self) -> Iterator[None]:
         keyspaces, start = {keyspace.database: keyspace for keyspace in self.keyspaces}, b""
         while start is not None:
-            found = walked(self.store, LargeHeads(start, END_OF_SLOTS))
+            found = walked(self.store, LargeHeads(start, KEYS[1]))
             for stored in found.keys:
                 keyspace, key = keyspaces.get(stored[DATABASE_AT]), named_in(stored)
                 record = None if keyspace is None else keyspace.shared.on_the_spot(keyspace.record, key)
@@ -110,7 +107,7 @@ class Conversion:
             yield
         above_hlc = self.engine.greatest_hlc + 1       # the newest record may be an item
         for keyspace in self.keyspaces:
-            self.store.delete_range(FIRST_ITEM, END_OF_ITEMS, keyspace.database, above_hlc, 0)
+            self.store.delete_range(*ITEMS, keyspace.database, above_hlc, 0)
 
     def share(self, keyspace: Any, key: bytes, head: Any) -> Iterator[None]:
         """The head gets the next timestamp, or the store could take the old one for just as new."""

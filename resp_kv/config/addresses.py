@@ -7,7 +7,7 @@ import ipaddress
 from collections.abc import Callable
 from typing import Any
 
-from cluster.placement.cluster_version import CLIENT_PORT_BY_DEFAULT, NEWEST, OLDEST
+from cluster.placement.cluster_version import CLIENT_PORT_BY_DEFAULT, NEWEST
 
 ANY_IPV4, ANY_IPV6 = "0.0.0.0", "::"
 BUS_PORT_OFFSET = 10_000
@@ -73,7 +73,7 @@ def announced_cluster_client_port(get: Callable[[str], Any], version: int) -> in
 
 def founding_version(get: Callable[[str], Any]) -> int:
     """Return the cluster version with which this node would found a cluster."""
-    return int(max(OLDEST, get("cluster-version") or NEWEST))
+    return int(get("cluster-version") or NEWEST)
 
 
 def has_both_protocols(get: Callable[[str], Any]) -> bool:

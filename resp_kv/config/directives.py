@@ -8,13 +8,14 @@ come from, or are checked against, these rows.
 
 from dataclasses import dataclass
 
-from cluster.placement.cluster_version import NEWEST, OLDEST
+from cluster.placement.cluster_version import OLDEST
 from resp_kv.config.choices import UserChoices
 from resp_kv.config.kinds import (
     ENGINE_BYTES_MAX,
     INT_MAX,
     LONG_MAX,
     Addresses,
+    ClusterVersion,
     Copies,
     Databases,
     Enum,
@@ -412,10 +413,10 @@ cluster("cluster-whole-databases", Databases(), "1-15",
         "Databases of which all keys lie on the same nodes: there every command, transaction and script may "
         "touch any keys, as on a single Redis. The others are spread over all nodes, key by key. Fixed once "
         "the cluster is founded.", ours=True, needs=CLUSTER)
-cluster("cluster-version", Integer(0, NEWEST), "0",
+cluster("cluster-version", ClusterVersion(), "0",
         "The cluster version with which a new cluster is founded; 0 is the newest. Version "
-        f"{OLDEST} lets nodes of the release before join, and a lower one counts as {OLDEST}. It has no "
-        "effect on a cluster that exists.", ours=True, needs=CLUSTER)
+        f"{OLDEST} lets nodes of the release before join. It has no effect on a cluster that exists.",
+        ours=True, needs=CLUSTER)
 cluster("cluster-absent-members", Addresses(), "",
         "Members, as the log names them, for which this node does not wait before it raises a folder to "
         f"cluster version {OLDEST}. They stay members. Remove it afterwards.", ours=True, needs=CLUSTER)

@@ -10,6 +10,7 @@ import os
 import re
 from hashlib import sha256
 
+from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.placement.copies import shown as shown_copies
 from cluster.placement.databases import SPREAD
 from cluster.placement.databases import shown as shown_databases
@@ -161,6 +162,20 @@ class Processes(Integer):
 
     def show(self, value):
         return str(value or self.auto)
+
+
+class ClusterVersion(Integer):
+    """One that this release speaks, or 0 for the newest."""
+
+    def __init__(self) -> None:
+        super().__init__(0, NEWEST)
+        self.form = f"0, or {OLDEST} to {NEWEST}"
+
+    def bounded(self, value: int) -> int:
+        if 0 < super().bounded(value) < OLDEST:
+            raise ValueError(f"this release founds no cluster below version {OLDEST}. Remove the directive, "
+                             "which has no effect on a cluster that exists (docs/upgrading.md)")
+        return value
 
 
 class PowerOfTwo(Integer):

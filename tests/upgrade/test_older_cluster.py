@@ -147,6 +147,7 @@ def test_the_processes_of_a_server_are_raised_together(tmp_path):
                release=checkout_of(BEFORE)) as group:
         eventually(lambda: accepted(lambda: group.own(1).set("kept", 1)))
         group.install(ROOT)
+        group.file.write_text(group.file.read_text().replace(f"cluster-version {OLDEST - 1}", ""))
         group.restart()
         assert [client.info("cluster")["cluster_version"] for client in group.each()] == [OLDEST] * 2
         assert eventually(lambda: accepted(lambda: group.own(2).get("kept"))) == "1"

@@ -241,6 +241,7 @@ def test_rewrite_that_cannot_write(tmp_path):
         ("unixsocketperm 9", "argument couldn't be parsed as an octal number"),
         ("maxmemory lots", "argument must be a memory value"),
         ("cluster-partitions 100", "argument must be a power of two, such as 64 or 128"),
+        ("cluster-version 4", "founds no cluster below version 5. Remove the directive"),
         ("node-dc \"a\\nb\"", "argument must be printable text of at most 255 bytes"),
         ("requirepass a b", "'requirepass (redacted)': wrong number of arguments"),
         ("slaveof 10.0.0.1 6379", "cannot be kept: resp-kv copies from no Redis"),

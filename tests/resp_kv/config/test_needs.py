@@ -72,7 +72,7 @@ def test_a_change_at_run_time_is_logged_once(caplog):
     ("replication-factor 5", 5, 3, "has 3,"), ("replication-factor b:1,a:2", {"a": 2, "b": 1}, 2, "has 2,"),
     ("replication-factor 3", 3, 1, "has 1,"),
     ("cluster-partitions 8", 8, 256, "has 256,"), ("cluster-whole-databases 2", (2,), (1, 2, 3), "'1-3'"),
-    ("cluster-version 3", 3, 4, "version 4"), ("node-weight 0.1", 0.1, 2.0, "has 2,")])
+    ("cluster-version 5", 5, 6, "version 6"), ("node-weight 0.1", 0.1, 2.0, "has 2,")])
 def test_a_value_that_the_cluster_does_not_have(caplog, line, same, other, shown):
     config, unset, name = config_of(CLUSTER + line), config_of(CLUSTER), line.split()[0]
     for value in same, other, other:

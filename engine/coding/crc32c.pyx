@@ -1,19 +1,17 @@
 """CRC32C (Castagnoli, RFC 3720 appendix B.4) of bytes in memory, for code that holds no GIL.
 
-The library is Google's, with the processor's own instructions where it has them (libraries.py). Where
-its package came without it, a table does, at a tenth of the speed.
+The library is Google's, with the processor's own instructions where it has them (libraries.py).
 """
 
-from libc.stdint cimport uint8_t, uint64_t, uintptr_t
+from libc.stdint cimport uint64_t, uintptr_t
 
-from engine.coding.libraries import addresses, crc32c_library
+from engine.coding.libraries import addresses
 
 ctypedef uint32_t (*extend_t)(uint32_t crc, const void* at, size_t size) noexcept nogil
 
-cdef object library = crc32c_library()
-cdef uint32_t[256] table
+cdef dict found = addresses("google_crc32c._crc32c", ["crc32c_extend"])
+cdef extend_t extend = <extend_t><uintptr_t>found["crc32c_extend"]
 cdef uint32_t[4][256] powers               # [i][n] is x ** (8 * n * 256 ** i); the highest bit stands for 1
-cdef extend_t extend = by_table
 
 
 cdef uint32_t crc32c(const void* at, size_t size) noexcept nogil:
@@ -32,32 +30,14 @@ cdef uint32_t crc32c_joined(uint32_t first, uint32_t second, uint32_t second_byt
 cdef uint32_t product(uint32_t one, uint32_t other) noexcept nogil:
     """Multiply two polynomials, modulo that of the checksum."""
     cdef uint64_t wide = 0, fourth_bits = 0x1111111111111111
+    cdef uint32_t zeros = 0
     cdef int i, j
     for i in range(4):                     # with three zeros between bits, no carry reaches the next one
         for j in range(4):
             wide ^= ((one & fourth_bits << i) * (other & fourth_bits << j)) & fourth_bits << (i + j & 3)
     wide <<= 1
-    for _ in range(4):
-        wide = table[wide & 0xFF] ^ (wide >> 8)
-    return <uint32_t>wide
-
-
-cdef uint32_t by_table(uint32_t crc, const void* at, size_t size) noexcept nogil:
-    cdef const uint8_t* byte = <const uint8_t*>at
-    cdef size_t i
-    crc = ~crc
-    for i in range(size):
-        crc = table[(crc ^ byte[i]) & 0xFF] ^ (crc >> 8)
-    return ~crc
-
-
-cdef void fill_table() noexcept:
-    cdef uint32_t i, value
-    for i in range(256):
-        value = i
-        for _ in range(8):
-            value = (value >> 1) ^ (0x82F63B78 if value & 1 else 0)
-        table[i] = value
+    # Four zero bytes reduce the high powers. The library inverts a checksum before and after its work.
+    return <uint32_t>(wide >> 32) ^ ~extend(~<uint32_t>wide, &zeros, sizeof(zeros))
 
 
 cdef void fill_powers() noexcept:
@@ -70,15 +50,7 @@ cdef void fill_powers() noexcept:
         step = product(powers[i][255], step)
 
 
-fill_table()
 fill_powers()
-if library is not None:
-    extend = <extend_t><uintptr_t>addresses(library, ["crc32c_extend"])["crc32c_extend"]
-
-
-def both_ways(bytes raw):
-    """The checksum by the library, if there is one, and by the table: for a test."""
-    return extend(0, <const char*>raw, len(raw)), by_table(0, <const char*>raw, len(raw))
 
 
 def in_two_parts(bytes first, bytes second):

@@ -4,7 +4,7 @@ Flushes and compactions call them for every block, without the GIL; through the 
 they would need it for each call, and wait for it up to 5 ms (docs/decisions/0003). Both libraries have kept
 the functions used here for years; which copy is used makes no difference to the files.
 
-    CRC32C      libcrc32c, which google-crc32c's extension module is linked to; else crc32c.pyx's own
+    CRC32C      libcrc32c, which google-crc32c's extension module is linked to; its wheels need glibc
     Zstandard   the extension module zstandard._cffi, which contains the library or is linked to the system's
 """
 
@@ -13,21 +13,10 @@ import importlib.util
 from importlib.machinery import PathFinder
 
 
-def addresses(library, names):
-    """Of these functions: a dict."""
+def addresses(module, names):
+    """Of these functions in an extension module: a dict. ctypes never unloads a library."""
+    library = library_of(module)
     return {name: ctypes.cast(getattr(library, name), ctypes.c_void_p).value for name in names}
-
-
-def crc32c_library():
-    """None where google-crc32c has no extension module: it has no wheel for musl."""
-    try:
-        return library_of("google_crc32c._crc32c")
-    except ImportError:
-        return None
-
-
-def zstd_library():
-    return library_of("zstandard._cffi")
 
 
 def library_of(module):

@@ -6,7 +6,7 @@ kept, since making one costs more than a block.
 
 from libc.stdint cimport uintptr_t
 
-from engine.coding.libraries import addresses, zstd_library
+from engine.coding.libraries import addresses
 
 ctypedef void* (*make_t)() noexcept nogil
 ctypedef size_t (*free_t)(void* made) noexcept nogil
@@ -32,8 +32,7 @@ cdef enum:
 
 DICTIONARY_MAGIC = b"\x37\xa4\x30\xec"
 
-cdef object library = zstd_library()
-cdef dict found = addresses(library, [
+cdef dict found = addresses("zstandard._cffi", [
     "ZSTD_createCCtx", "ZSTD_freeCCtx", "ZSTD_CCtx_setParameter", "ZSTD_CCtx_loadDictionary",
     "ZSTD_compress2", "ZSTD_compressBound", "ZSTD_createDCtx", "ZSTD_freeDCtx", "ZSTD_decompressDCtx",
     "ZSTD_createDDict", "ZSTD_freeDDict", "ZSTD_decompress_usingDDict", "ZSTD_getFrameContentSize",

@@ -37,25 +37,17 @@ from contextlib import suppress
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from engine.files.disk_closer cimport close_in_steps, close_soon
 from libc.errno cimport EINTR, EINVAL, ENOSYS, EOPNOTSUPP, EPERM, errno
-from posix.unistd cimport SEEK_END, lseek
+from posix.fcntl cimport F_SETFD, FD_CLOEXEC
+from posix.fcntl cimport fcntl as c_fcntl
+from posix.types cimport off_t
+from posix.uio cimport RWF_NOWAIT, iovec, preadv2
+from posix.unistd cimport SEEK_END, dup2, fdatasync, ftruncate, lseek, pread, pwrite, write
 
 from engine.files.disk_cache import matches_disk
 
-cdef extern from "sys/types.h" nogil:
-    ctypedef long off_t
-
-cdef extern from "unistd.h" nogil:
-    ssize_t c_pread "pread"(int fd, void* out, size_t count, off_t offset)
-    ssize_t c_write "write"(int fd, const void* source, size_t count)
-    ssize_t c_pwrite "pwrite"(int fd, const void* source, size_t count, off_t offset)
-    int c_fdatasync "fdatasync"(int fd)
-    int c_ftruncate "ftruncate"(int fd, off_t length)
-    int c_dup2 "dup2"(int fd, int target)
-
 cdef extern from "fcntl.h" nogil:
-    int c_fcntl "fcntl"(int fd, int command, ...)
-    enum: F_SETFD
-    enum: FD_CLOEXEC
+    int fallocate(int fd, int mode, off_t offset, off_t count)
+    enum: FALLOC_FL_KEEP_SIZE
     int sync_file_range(int fd, off_t offset, off_t count, unsigned int flags)
     enum: SYNC_FILE_RANGE_WAIT_BEFORE
     enum: SYNC_FILE_RANGE_WRITE
@@ -64,38 +56,6 @@ cdef extern from "sys/vfs.h" nogil:
     struct statfs:
         long f_type
     int fstatfs(int fd, statfs* about)
-
-cdef extern from *:
-    """
-    #ifndef _GNU_SOURCE
-    #define _GNU_SOURCE
-    #endif
-    #include <errno.h>
-    #include <fcntl.h>
-    #include <sys/syscall.h>
-    #include <sys/uio.h>
-    #include <unistd.h>
-    /* System calls by number: glibc hides both behind feature macros that Python.h has already
-       fixed by the time this is compiled. */
-    static long resp_kv_read_nowait(int fd, void *out, size_t count, long offset) {
-    #if defined(SYS_preadv2)
-        struct iovec piece = {out, count};
-        return syscall(SYS_preadv2, (long)fd, &piece, 1L, offset, 0L, 8L /* RWF_NOWAIT */);
-    #else
-        errno = ENOSYS; return -1;
-    #endif
-    }
-    static int resp_kv_reserve(int fd, long offset, long count) {
-    #if defined(SYS_fallocate)
-        return (int)syscall(SYS_fallocate, (long)fd, 1L /* FALLOC_FL_KEEP_SIZE */, offset, count);
-    #else
-        errno = EOPNOTSUPP; return -1;
-    #endif
-    }
-    """
-    long resp_kv_read_nowait(int fd, void* out, size_t count, long offset) nogil
-    int resp_kv_reserve(int fd, long offset, long count) nogil
-
 
 PRIVATE_FILE = 0o600
 PRIVATE_FOLDER = 0o700
@@ -144,7 +104,7 @@ cdef int close_descriptor(int fd) noexcept:
     if spares is not None and 0 < len(spares) < SPARES_MAX:
         nowhere = spares[0]
     with nogil:
-        if nowhere >= 0 and c_dup2(nowhere, fd) >= 0:
+        if nowhere >= 0 and dup2(nowhere, fd) >= 0:
             c_fcntl(fd, F_SETFD, FD_CLOEXEC)
         else:
             nowhere = -1
@@ -168,7 +128,7 @@ cdef class File:
         cdef size_t done = 0
         cdef ssize_t got
         while done < count:
-            got = c_pread(self.fd, out + done, count - done, <off_t>(offset + done))
+            got = pread(self.fd, out + done, count - done, <off_t>(offset + done))
             if got > 0:
                 done += got
             elif got == 0:
@@ -178,17 +138,18 @@ cdef class File:
         return done
 
     cdef int64_t read_nowait(self, char* out, size_t count, uint64_t offset) except -2 nogil:
-        cdef long got = resp_kv_read_nowait(self.fd, out, count, <long>offset)
-        return got if got == <long>count else -1
+        cdef iovec piece = iovec(out, count)
+        cdef ssize_t got = preadv2(self.fd, &piece, 1, <off_t>offset, RWF_NOWAIT)
+        return got if got == <ssize_t>count else -1
 
     cdef int64_t write_some(self, const char* source, size_t count, int64_t offset) except -1 nogil:
         """One system call: the only place where bytes leave, so that a faulty disk overrides this."""
         cdef ssize_t put
         while True:
             if offset == AT_END:
-                put = c_write(self.fd, source, count)
+                put = write(self.fd, source, count)
             else:
-                put = c_pwrite(self.fd, source, count, offset)
+                put = pwrite(self.fd, source, count, offset)
             if put >= 0:
                 return put
             if errno != EINTR:
@@ -211,7 +172,7 @@ cdef class File:
         return 0
 
     cdef int reserve(self, uint64_t offset, uint64_t count) except -1 nogil:
-        while resp_kv_reserve(self.fd, <long>offset, <long>count) != 0:
+        while fallocate(self.fd, FALLOC_FL_KEEP_SIZE, <off_t>offset, <off_t>count) != 0:
             if errno == EOPNOTSUPP or errno == ENOSYS:
                 return 0
             if errno != EINTR:
@@ -219,12 +180,12 @@ cdef class File:
         return 0
 
     cdef int sync_now(self) except -1 nogil:
-        if c_fdatasync(self.fd) != 0:
+        if fdatasync(self.fd) != 0:
             self.fail(errno)
         return 0
 
     cdef int cut(self, uint64_t length) except -1 nogil:
-        if c_ftruncate(self.fd, <off_t>length) != 0 or lseek(self.fd, 0, SEEK_END) < 0:
+        if ftruncate(self.fd, <off_t>length) != 0 or lseek(self.fd, 0, SEEK_END) < 0:
             self.fail(errno)
         return 0
 

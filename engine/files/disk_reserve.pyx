@@ -25,11 +25,8 @@ from posix.unistd cimport fdatasync, pwrite, write
 
 from engine.files.disk_spares import Spares, protect
 
-cdef extern from "unistd.h" nogil:
-    long syscall(long number, ...)
-
-cdef extern from "sys/syscall.h":
-    enum: SYS_fallocate
+cdef extern from "fcntl.h" nogil:
+    int fallocate(int fd, int mode, long offset, long count)
 
 cdef extern from "sys/vfs.h" nogil:
     struct statfs:
@@ -173,7 +170,7 @@ cdef bint allocate(File file, long offset, long count) except -1:
 
     posix_fallocate would then write zeros, with one call for each block."""
     with nogil:
-        while syscall(SYS_fallocate, <long>file.fd, <long>0, offset, count) != 0:
+        while fallocate(file.fd, 0, offset, count) != 0:
             if errno == EOPNOTSUPP or errno == ENOSYS:
                 return False
             if errno != EINTR:

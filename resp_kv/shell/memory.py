@@ -10,19 +10,18 @@ TRIMMING_BLOCK_BYTES = 64 << 10        # the least whose release makes glibc loo
 THREAD_STACK_BYTES = 1 << 20
 THREAD_ATTRIBUTES_BYTES = 256          # more than a pthread_attr_t takes anywhere
 
+libc = ctypes.CDLL(None)
+
 
 def make_threads_frugal():
     """For a node with a memory limit, before its first thread. glibc would give each thread a stack of 8 MB
     and a heap that reserves 64 MB of address space, and what is freed in one heap is of no use to another."""
-    libc = ctypes.CDLL(None)
-    if mallopt := getattr(libc, "mallopt", None):
-        mallopt(M_ARENA_MAX, 1)
-    if set_default := getattr(libc, "pthread_setattr_default_np", None):
-        attributes = ctypes.create_string_buffer(THREAD_ATTRIBUTES_BYTES)
-        libc.pthread_attr_init(attributes)
-        libc.pthread_attr_setstacksize(attributes, ctypes.c_size_t(THREAD_STACK_BYTES))
-        set_default(attributes)
-        libc.pthread_attr_destroy(attributes)
+    libc.mallopt(M_ARENA_MAX, 1)
+    attributes = ctypes.create_string_buffer(THREAD_ATTRIBUTES_BYTES)
+    libc.pthread_attr_init(attributes)
+    libc.pthread_attr_setstacksize(attributes, ctypes.c_size_t(THREAD_STACK_BYTES))
+    libc.pthread_setattr_default_np(attributes)
+    libc.pthread_attr_destroy(attributes)
 
 
 def settle_memory():
@@ -37,22 +36,19 @@ def settle_memory():
 def keep_freed_buffers():
     """Have glibc keep some megabytes at the top of its heap. Otherwise the buffers of each large batch go
     back to the system, and the next batch takes a page fault for every page of them."""
-    if mallopt := getattr(ctypes.CDLL(None), "mallopt", None):
-        mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_BYTES_MAX)
-        mallopt(M_TRIM_THRESHOLD, KEPT_BYTES)
+    libc.mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_BYTES_MAX)
+    libc.mallopt(M_TRIM_THRESHOLD, KEPT_BYTES)
 
 
 def trim_heap_of_thread():
     """Give back what `keep_freed_buffers` keeps in the heap of the calling thread. malloc_trim reaches the
     top of the main heap only; that of another one shrinks when a large block of it is freed."""
-    if mallopt := getattr(ctypes.CDLL(None), "mallopt", None):
-        mallopt(M_TRIM_THRESHOLD, TRIMMING_BLOCK_BYTES)
-        bytearray(TRIMMING_BLOCK_BYTES)
-        mallopt(M_TRIM_THRESHOLD, KEPT_BYTES)
+    libc.mallopt(M_TRIM_THRESHOLD, TRIMMING_BLOCK_BYTES)
+    bytearray(TRIMMING_BLOCK_BYTES)
+    libc.mallopt(M_TRIM_THRESHOLD, KEPT_BYTES)
 
 
 def give_back_free_memory():
     """glibc keeps what a thread has freed for that thread: after a compaction, tens of megabytes. In any
-    thread, without the GIL; nothing happens with another C library."""
-    if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):
-        trim(0)
+    thread, without the GIL."""
+    libc.malloc_trim(0)

@@ -4,7 +4,7 @@
  * `struct control`, which both sides map into memory, so a sound disk costs no system call.
  *
  * A read that must not wait (preadv2 with RWF_NOWAIT) answers EAGAIN wherever a read has a fault, as it
- * does for a page that is not cached. The engine makes that call and fallocate through syscall().
+ * does for a page that is not cached. Releases up to 0.6.0 make that call and fallocate through syscall().
  *
  * A thread that waits for a disk is in state D, and the server tells that from sleep. The parent of a
  * vfork is in the same state, so the waits here are those for a child that sleeps.
@@ -147,6 +147,10 @@ int fsync(int fd) {
 
 int fdatasync(int fd) {
     return fails(SYNC, fd, NO_OFFSET, 0) ? -1 : REAL(fdatasync)(fd);
+}
+
+int fallocate64(int fd, int mode, off64_t offset, off64_t count) {
+    return fails(WRITE, fd, offset, count) ? -1 : REAL(fallocate64)(fd, mode, offset, count);
 }
 
 long syscall(long number, ...) {

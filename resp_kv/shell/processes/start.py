@@ -4,18 +4,19 @@ The record lies in memory. It outlasts any of the processes, and ends with the s
 """
 
 import os
-import tempfile
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from resp_kv.config.config import Config
 from resp_kv.config.loader import ConfigurationError, Setting
+from resp_kv.shell.memory import libc
 from resp_kv.shell.processes import config_file, settings
 from resp_kv.shell.processes.record import Record
 from resp_kv.shell.sizing.limits import PROCESSES_VARIABLE, count_in
 
 RECORD_VARIABLE = "RESP_KV_PROCESSES_RECORD"       # its file descriptor
 FILE = "kv-processes"
+MFD_CLOEXEC = 1
 
 
 class Place(NamedTuple):
@@ -37,11 +38,8 @@ def place(folder: Path, number: int) -> Path:
 
 def new_record(config: Any, overridden: set[str]) -> Record:
     """For the watching process, which gives its processes other values for some directives."""
-    if hasattr(os, "memfd_create"):
-        record = Record(os.memfd_create(FILE))
-    else:                                          # a Python that was built for older systems
-        with tempfile.TemporaryFile(dir=config.get("dir")) as file:
-            record = Record(os.dup(file.fileno()))
+    # The os module of a portable Python, such as that of uv, may lack this function.
+    record = Record(libc.memfd_create(FILE.encode(), MFD_CLOEXEC))
     record.write(config_file.described(config, overridden))
     return record
 

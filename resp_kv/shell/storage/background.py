@@ -14,7 +14,6 @@ back is installed on the loop in microseconds.
 import asyncio
 import logging
 import os
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, suppress
@@ -31,10 +30,9 @@ NICER = 5                  # a third of the loop's share, where both want the sa
 
 
 def step_back(nicer=NICER):
-    """On Linux each thread has a priority of its own; elsewhere this would be the whole process's."""
-    if sys.platform == "linux":
-        with suppress(OSError):
-            os.setpriority(os.PRIO_PROCESS, 0, os.getpriority(os.PRIO_PROCESS, 0) + nicer)
+    """On Linux each thread has a priority of its own."""
+    with suppress(OSError):
+        os.nice(nicer)
 
 
 class Background:

@@ -7,7 +7,7 @@ import pytest
 import zstandard
 
 from engine.coding import libraries
-from engine.coding.crc32c import both_ways, in_two_parts
+from engine.coding.crc32c import in_two_parts
 from engine.coding.zstd import Compressor, Dictionary
 from engine.tables.block import read_stored
 
@@ -23,16 +23,11 @@ def test_a_module_that_cannot_be_loaded_is_named():
         libraries.library_of("json.decoder")
 
 
-def test_the_checksum_is_the_same_with_and_without_the_library():
+def test_the_checksum_is_that_of_the_package():
     for size in (0, 1, 7, 8, 9, 4096, 10_001):
         raw = bytes((i * 7 + size) % 256 for i in range(size))
-        assert both_ways(raw) == (google_crc32c.value(raw),) * 2
-    assert both_ways(b"123456789")[1] == 0xE3069283                # the check value of its catalogues
-
-
-def test_a_checksum_package_without_a_library_is_no_error(monkeypatch):
-    monkeypatch.setattr(libraries.PathFinder, "find_spec", lambda *_: None)
-    assert libraries.crc32c_library() is None
+        assert in_two_parts(raw, b"") == google_crc32c.value(raw)
+    assert in_two_parts(b"123456789", b"") == 0xE3069283           # the check value of its catalogues
 
 
 def test_what_the_library_writes_is_what_the_packages_read():

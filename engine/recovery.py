@@ -149,19 +149,19 @@ def open_version(workplace, state):
 
 def sweep(disk, directory, names, state, current):
     """Removes what a crash has left behind and nothing needs. That also makes room on a full disk."""
-    left = []
-    for name in names:
-        number = number_of(name)
-        if (
-            (name.endswith(".sst") and number and number not in state.tables)
-            or (name.endswith(".log") and 0 < number < state.log)
-            or (name.startswith("MANIFEST-") and number and name != current)
-        ):
-            left.append(name)
+    left = leftovers(names, state, current)
     if left:
         disk.sync_directory(directory)  # CURRENT may have been replaced just before the crash
     for name in left:
         disk.unlink(f"{directory}/{name}")
+
+
+def leftovers(names, state, current):
+    """The names of the numbered files that the manifest does not need."""
+    return [name for name in names if (number := number_of(name)) and (
+        (name.endswith(".sst") and number not in state.tables)
+        or (name.endswith(".log") and number < state.log)
+        or (name.startswith("MANIFEST-") and name != current))]
 
 
 def replay_log(disk, directory, numbers, replay):

@@ -10,6 +10,7 @@ A file system may also discard the freed blocks at once, and the log's syncs wai
 nobody else has open is first cut shorter step by step.
 """
 
+from libc.signal cimport SIGURG
 from libc.stdio cimport snprintf
 from posix.fcntl cimport F_UNLCK, F_WRLCK, O_CLOEXEC, O_WRONLY, fcntl, open
 from posix.stat cimport fstat, struct_stat
@@ -19,9 +20,6 @@ from posix.unistd cimport close, ftruncate
 cdef extern from "fcntl.h":
     enum: F_SETLEASE
     enum: F_SETSIG
-
-cdef extern from "signal.h":
-    enum: SIGURG
 
 cdef extern from "pthread.h" nogil:
     ctypedef unsigned long pthread_t

@@ -8,7 +8,8 @@ A failed fsync of the log is marked for the next start by a LOCK of one zero byt
 nor a descriptor. Nor need it be durable, because the pages that it warns of do not outlive the mount.
 """
 
-from contextlib import suppress
+from contextlib import AbstractContextManager, closing, nullcontext, suppress
+from typing import Any
 
 from engine.errors import DirectoryInUse
 from engine.files.file_names import LOCK
@@ -19,9 +20,7 @@ class Folder:
         """Makes the folder if need be. Raises DirectoryInUse, OSError."""
         self.disk, self.path = disk, path
         disk.make_directory(path)
-        self.lock = disk.lock(f"{path}/{LOCK}")
-        if self.lock is None:
-            raise DirectoryInUse(f"{path} is open in another process (its LOCK is held)")
+        self.lock = take_lock(disk, path)
         try:
             self.file = disk.open(path)
         except OSError:
@@ -47,3 +46,14 @@ class Folder:
     def close(self):
         self.file.close()
         self.lock.close()
+
+
+def locked(disk: Any, path: str) -> AbstractContextManager[Any]:
+    """Keep engines out of a folder during a `with`. It creates no file. Raises DirectoryInUse, OSError."""
+    return closing(take_lock(disk, path)) if disk.exists(f"{path}/{LOCK}") else nullcontext()
+
+
+def take_lock(disk: Any, path: str) -> Any:
+    if (lock := disk.lock(f"{path}/{LOCK}")) is None:
+        raise DirectoryInUse(f"{path} is open in another process (its LOCK is held)")
+    return lock

@@ -9,16 +9,9 @@ The version is Python; this is its shadow in C arrays, made once per installed s
 """
 
 from engine.entries.entry cimport ABSENT, FOUND, NEEDS_DISK, newer
+from engine.memory.nodes cimport compare_keys
 from engine.tables.table cimport Table
 from libc.stdlib cimport calloc, free
-from libc.string cimport memcmp
-
-
-cdef inline int compare(const char* a, uint32_t a_bytes, const char* b, uint32_t b_bytes) noexcept nogil:
-    cdef int order = memcmp(a, b, a_bytes if a_bytes < b_bytes else b_bytes)
-    if order != 0:
-        return order
-    return (a_bytes > b_bytes) - (a_bytes < b_bytes)
 
 
 cdef class TableSearch:
@@ -79,8 +72,8 @@ cdef class TableSearch:
         for i in range(self.level0_count):
             place = &self.places[i]
             if (
-                compare(key, key_bytes, place.least_key, place.least_key_bytes) >= 0
-                and compare(key, key_bytes, place.greatest_key, place.greatest_key_bytes) <= 0
+                compare_keys(key, key_bytes, place.least_key, place.least_key_bytes) >= 0
+                and compare_keys(key, key_bytes, place.greatest_key, place.greatest_key_bytes) <= 0
                 and self.look_into(place, key, key_bytes, hash, out, found_at, loads) == NEEDS_DISK
             ):
                 return NEEDS_DISK
@@ -90,7 +83,7 @@ cdef class TableSearch:
             while low < high:
                 middle = (low + high) >> 1
                 place = &self.places[middle]
-                if compare(key, key_bytes, place.greatest_key, place.greatest_key_bytes) > 0:
+                if compare_keys(key, key_bytes, place.greatest_key, place.greatest_key_bytes) > 0:
                     low = middle + 1
                 else:
                     high = middle
@@ -98,7 +91,7 @@ cdef class TableSearch:
                 continue
             place = &self.places[low]
             if (
-                compare(key, key_bytes, place.least_key, place.least_key_bytes) >= 0
+                compare_keys(key, key_bytes, place.least_key, place.least_key_bytes) >= 0
                 and self.look_into(place, key, key_bytes, hash, out, found_at, loads) == NEEDS_DISK
             ):
                 return NEEDS_DISK

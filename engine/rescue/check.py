@@ -11,15 +11,16 @@ from itertools import pairwise
 
 from engine.coding.zstd import Dictionary
 from engine.entries.range_deletes import NONE
-from engine.errors import DamagedFile, DirectoryInUse, EngineError, UnknownFormat
+from engine.errors import DamagedFile, EngineError, UnknownFormat
 from engine.files.disk import Disk
-from engine.files.file_names import LOCK, number_of, numbers_of, segment_name, table_name
+from engine.files.file_names import number_of, numbers_of, segment_name, table_name
+from engine.files.folder import locked
 from engine.files.manifest import State, load_state, read_edits
 from engine.files.ownership import own_names
 from engine.log.decoder import Decoder
 from engine.log.reader import LogReader
 from engine.log.records import read_records
-from engine.recovery import needed_segments, replay_log
+from engine.recovery import leftovers, needed_segments, replay_log
 from engine.replay import Replay
 from engine.tables.block import read_stored
 from engine.tables.block_reader import read_block
@@ -49,16 +50,8 @@ def check_directory(path, disk=None):
 
     Raises DirectoryInUse, or DamagedDirectory after everything that can be read was looked at."""
     disk = disk or Disk()
-    lock = None
-    if disk.exists(f"{path}/{LOCK}"):
-        lock = disk.lock(f"{path}/{LOCK}")
-        if lock is None:
-            raise DirectoryInUse(f"{path} is in use by another process")
-    try:
+    with locked(disk, path):
         return DirectoryCheck(disk, path).run()
-    finally:
-        if lock is not None:
-            lock.close()
 
 
 class DirectoryCheck:
@@ -77,7 +70,8 @@ class DirectoryCheck:
             self.damages += [f"{self.path}/{loss.as_error()}" for loss in state.losses]
             self.check_tables(state)
             self.check_log(names, state, current)
-            self.note_leftovers(names, state, current)
+            self.report += [f"{name}: left over, the next start removes it"
+                            for name in leftovers(names, state, current)]
         elif not self.damages:
             if numbers_of(names, ".sst"):
                 self.damages.append(f"{self.path}: there are tables, but no CURRENT")
@@ -148,16 +142,6 @@ class DirectoryCheck:
         finally:
             file.close()
         self.report.append(f"{segment_name(number)}: {frames} frames, {records} records: {ending}")
-
-    def note_leftovers(self, names, state, current):
-        for name in names:
-            number = number_of(name)
-            if (
-                (name.endswith(".sst") and number and number not in state.tables)
-                or (name.endswith(".log") and 0 < number < state.log)
-                or (name.startswith("MANIFEST-") and number and name != current)
-            ):
-                self.report.append(f"{name}: left over, the next start removes it")
 
 
 def check_table(path, disk=None):

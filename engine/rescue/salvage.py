@@ -30,10 +30,11 @@ from google_crc32c import value as crc32c
 
 from engine.engine import Engine
 from engine.entries.record import Record
-from engine.errors import DamagedFile, DirectoryInUse, EngineError, UnknownFormat
+from engine.errors import DamagedFile, EngineError, UnknownFormat
 from engine.files.disk import Disk
 from engine.files.empty_folder import content_among
-from engine.files.file_names import CURRENT, LOCK, numbers_of, segment_name, table_name
+from engine.files.file_names import CURRENT, numbers_of, segment_name, table_name
+from engine.files.folder import locked
 from engine.files.manifest import (
     FORMAT,
     HEADER_BYTES,
@@ -114,17 +115,10 @@ def salvage_directory(source, target, options=None, disk=None):
     disk = disk or Disk()
     if disk.exists(target) and content_among(disk.list(target)):
         raise EngineError(f"{target} is not empty")
-    lock = disk.lock(f"{source}/{LOCK}") if disk.exists(f"{source}/{LOCK}") else None
-    if lock is None and disk.exists(f"{source}/{LOCK}"):
-        raise DirectoryInUse(f"{source} is in use by another process")
     result = Salvage()
-    try:
-        with Engine.open(target, options, disk=disk) as engine:
-            Salvager(disk, source, Receiver(engine, result), result).run()
-            engine.flush()
-    finally:
-        if lock is not None:
-            lock.close()
+    with locked(disk, source), Engine.open(target, options, disk=disk) as engine:
+        Salvager(disk, source, Receiver(engine, result), result).run()
+        engine.flush()
     return result
 
 

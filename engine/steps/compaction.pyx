@@ -34,11 +34,11 @@ what is in them.
 from engine.entries.entry cimport Entry
 from engine.entries.range_deletes cimport RangeDeletes
 from engine.garbage.filter cimport Filter, is_deleted_at
+from engine.memory.nodes cimport compare_keys
 from engine.reading.level_cursor cimport LevelCursor
 from engine.tables.cursor cimport TableCursor
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stdlib cimport calloc, free
-from libc.string cimport memcmp
 
 from engine.steps.picker import MOVED_SHARE_MIN, covers_table
 from engine.entries.range_deletes import NONE
@@ -115,7 +115,7 @@ cdef class Compaction:
     cdef bint _ends_before(self, const Entry* e) noexcept nogil:
         """Return whether the output must not take this entry."""
         cdef uint64_t size = self._writer.size()
-        if size >= self._table_bytes_max or (self._spared_key != NULL and compare(
+        if size >= self._table_bytes_max or (self._spared_key != NULL and compare_keys(
                 e.key, e.key_bytes, self._spared_key, self._spared_key_bytes) > 0):
             return True
         return size >= self._new_at + self._spared_bytes_min and self._has_new
@@ -147,7 +147,7 @@ cdef class Compaction:
         cdef const Underneath* other
         while self._passed < self._underneath_count:
             other = &self._underneath[self._passed]
-            if compare(e.key, e.key_bytes, other.greatest_key, other.greatest_bytes) <= 0:
+            if compare_keys(e.key, e.key_bytes, other.greatest_key, other.greatest_bytes) <= 0:
                 break
             self._overlap_bytes += other.file_bytes
             self._passed += 1
@@ -229,8 +229,8 @@ cdef class Compaction:
             ):
                 continue
             if (
-                compare(e.key, e.key_bytes, other.least_key, other.least_bytes) >= 0
-                and compare(e.key, e.key_bytes, other.greatest_key, other.greatest_bytes) <= 0
+                compare_keys(e.key, e.key_bytes, other.least_key, other.least_bytes) >= 0
+                and compare_keys(e.key, e.key_bytes, other.greatest_key, other.greatest_bytes) <= 0
             ):
                 return False
         return True
@@ -314,13 +314,5 @@ cdef class Compaction:
 cdef bint has_key_within(TableCursor cursor, properties) except -1:
     cdef bytes least = properties.least_key, greatest = properties.greatest_key
     cursor.seek(least, <uint32_t>len(least))
-    return cursor.valid and compare(
+    return cursor.valid and compare_keys(
         cursor.entry.key, cursor.entry.key_bytes, greatest, <uint32_t>len(greatest)) <= 0
-
-
-cdef inline int compare(const char* a, uint32_t a_bytes,
-                        const char* b, uint32_t b_bytes) noexcept nogil:
-    cdef int order = memcmp(a, b, min(a_bytes, b_bytes))
-    if order != 0:
-        return order
-    return (a_bytes > b_bytes) - (a_bytes < b_bytes)

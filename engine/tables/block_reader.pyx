@@ -14,9 +14,10 @@ the key is absent. Only where both numbers are equal must bytes be compared, and
 
 from engine.coding.buffer cimport append, discard
 from engine.coding.varint cimport load32, load64, read_varint, unzigzag
+from engine.memory.nodes cimport compare_keys
 from engine.tables.block cimport BLOCK_BYTES_MAX
 from engine.tables.block_writer cimport HEADER_BYTES, RESTART_BYTES
-from libc.string cimport memcmp, memset
+from libc.string cimport memset
 
 
 cdef int open_view(const char* at, size_t size, BlockView* view) noexcept nogil:
@@ -111,14 +112,6 @@ cdef inline const char* restart_at(const BlockView* view, uint32_t i,
     return view.entries + offset
 
 
-cdef inline int order(const char* a, uint32_t a_bytes,
-                      const char* b, uint32_t b_bytes) noexcept nogil:
-    cdef int found = memcmp(a, b, a_bytes if a_bytes < b_bytes else b_bytes)
-    if found:
-        return found
-    return (a_bytes > b_bytes) - (a_bytes < b_bytes)
-
-
 cdef const char* last_restart_before(const BlockView* view, const char* key, uint32_t key_bytes,
                                      const char** value) noexcept nogil:
     """The last restart point whose key is <= `key`, else the first of all, and where its value
@@ -131,7 +124,7 @@ cdef const char* last_restart_before(const BlockView* view, const char* key, uin
         at = restart_at(view, middle, value)
         if at == NULL or read_entry(view, at, value[0], 0, &e) == NULL or e.shared != 0:
             return NULL
-        if order(e.key, e.key_bytes, key, key_bytes) <= 0:
+        if compare_keys(e.key, e.key_bytes, key, key_bytes) <= 0:
             low = middle
         else:
             high = middle
@@ -230,7 +223,7 @@ cdef int seek_in_block(BlockPlace* place, const char* key, uint32_t key_bytes,
     place.actor = 0
     while True:
         step = next_in_block(place, out)
-        if step != THERE or order(out.key, out.key_bytes, key, key_bytes) >= 0:
+        if step != THERE or compare_keys(out.key, out.key_bytes, key, key_bytes) >= 0:
             return step
 
 

@@ -18,7 +18,6 @@ A node that is no member yet calls each seed (and again in callers.py), and has 
 import asyncio
 import contextlib
 import logging
-import os
 import secrets
 import ssl
 import time
@@ -29,7 +28,7 @@ from cluster.members.seeds import Address
 from cluster.placement.cluster_version import FIRST, OLDEST
 from cluster.placement.document import Document, DocumentError, Member
 from engine.files.disk import Disk
-from engine.files.file_names import LOCK
+from engine.files.folder import locked
 from resp_kv import __version__
 from resp_kv.config.addresses import speaks_tls
 from resp_kv.shell import supervisor
@@ -61,14 +60,10 @@ async def check_seeds(config: Any, tls: Any) -> None:
 
 
 async def raise_with_others(config: Any, tls: Any) -> None:
-    """Return when an older member's folder is raised. Raises CannotStart, OSError, DocumentError and
-    IdentityError."""
+    """Return when an older member's folder is raised. Raises CannotStart, DirectoryInUse, OSError,
+    DocumentError and IdentityError."""
     directory = config.get("dir")
-    with contextlib.ExitStack() as held:
-        if os.path.exists(path := os.path.join(directory, LOCK)):
-            if (lock := Disk().lock(path)) is None:
-                raise CannotStart(f"{directory} is open in another process (its LOCK is held)")
-            held.callback(lock.close)
+    with locked(Disk(), directory):
         stored = StoredIdentity(directory, renews=False)
         document = older_document(directory, stored.databases)
         if stored.node_id not in document.indices:

@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import Any
 
 from cluster.repair.watermarks import note_lost_disk
-from engine.errors import DirectoryInUse
 from engine.files.disk import Disk
-from engine.files.file_names import CURRENT, LOCK, ingested_after, number_of
+from engine.files.file_names import CURRENT, ingested_after, number_of
+from engine.files.folder import locked
 from resp_kv.shell.rollback.runs import forget_runs
 from resp_kv.shell.storage.keeping_disk import FOLDER as KEPT_LOG
 from resp_kv.shell.storage.own_files import SMALL_FILES
@@ -46,9 +46,7 @@ def move_files(directory: str) -> None:
     if (folder := unfinished(directory)) is None:
         return
     disk = Disk()
-    if (lock := disk.lock(f"{directory}/{LOCK}")) is None:
-        raise DirectoryInUse(f"{directory} is in use by another process")
-    try:
+    with locked(disk, directory):
         for path in list(Path(directory).iterdir()):
             target = folder / path.name
             if path.name in SMALL_FILES and not target.exists():
@@ -59,8 +57,6 @@ def move_files(directory: str) -> None:
                 path.rename(target)
         disk.sync_directory(str(folder))
         disk.sync_directory(directory)
-    finally:
-        lock.close()
 
 
 def is_of_store(name: str) -> bool:

@@ -10,6 +10,8 @@ import logging
 import os
 import socket
 import tempfile
+from collections.abc import Callable
+from typing import Any
 
 from resp_kv.config.addresses import (
     BUS_PORT_OFFSET,
@@ -91,9 +93,27 @@ def ports(config):
             yield name, config.get(name), addresses
     if config.get("cluster-enabled"):
         yield "cluster-port", bus_port(config.get), addresses
-    for name in ("metrics", "console"):
-        if config.get(f"{name}-port"):
-            yield f"{name}-port", config.get(f"{name}-port"), config.get(f"{name}-bind")
+    for name, bind in (("metrics-port", "metrics-bind"), ("console-port", "console-bind")):
+        if config.get(name):
+            yield name, config.get(name), config.get(bind)
+
+
+def listening(config: Any, directive: str,
+              prepare: Callable[[socket.socket], None] = lambda sock: None) -> list[socket.socket]:
+    """Return the non-blocking sockets of one of the `ports`. `prepare` sets the options that connections
+    inherit. Raises CannotStart."""
+    sockets = []
+    for name, port, addresses in ports(config):
+        for word in addresses if name == directive else ():
+            if sock := bound(word, port, directive):
+                try:
+                    prepare(sock)
+                    sock.listen(config.get("tcp-backlog"))
+                except OSError as error:
+                    raise cannot_listen(error, plain_address(word), port, directive) from None
+                sock.setblocking(False)
+                sockets.append(sock)
+    return sockets
 
 
 def bound(word, port, directive):

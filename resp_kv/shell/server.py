@@ -29,7 +29,7 @@ from engine.errors import DamagedFile, EngineError
 from resp_kv import __version__, commands
 from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.index import CommandIndex
-from resp_kv.config.addresses import client_port, cluster_client_port, plain_address, speaks_tls
+from resp_kv.config.addresses import client_port, plain_address, speaks_tls
 from resp_kv.documents import libraries as json_libraries
 from resp_kv.errors import CommandError
 from resp_kv.eviction.alone import LocalEviction
@@ -56,7 +56,7 @@ from resp_kv.shell.migration.own_records import migrate_own_records
 from resp_kv.shell.migration.permissions import make_private
 from resp_kv.shell.migration.saved_users import migrate_saved_users
 from resp_kv.shell.periodic import until_next
-from resp_kv.shell.preflight import CannotStart, bind_to_path, bound, cannot_listen
+from resp_kv.shell.preflight import CannotStart, bind_to_path, listening
 from resp_kv.shell.reached_time import ReachedTime
 from resp_kv.shell.rollback.restored import mark_if_checkpoint
 from resp_kv.shell.signals import Signals
@@ -385,17 +385,17 @@ class Server:
         self.signals.follow([group.changed_signal], lambda _: self.node.host.call_later(0, group.tick))
         group.begin()
 
-    async def share_port(self, listening):
+    async def share_port(self, sockets):
         """When this node is ready: others serve the port meanwhile. Not for ever, if they do not come up.
 
-        Where systemd waits for the port, it is `listening` already, and the kernel holds its clients."""
+        Where systemd waits for the port, it has `sockets` already, and the kernel holds its clients."""
         end_s = self.loop.time() + READY_S_MAX
         while self.cluster is not None and (self.why_not_serving() or self.node.cluster.slots_unserved):
-            if self.loop.time() >= end_s and (listening or not self.why_not_serving()):
+            if self.loop.time() >= end_s and (sockets or not self.why_not_serving()):
                 break
             await asyncio.sleep(READY_LOOK_S)
         try:
-            self.accept_on(listening or self.open_port("shared-port"), "shared-port")
+            self.accept_on(sockets or self.open_port("shared-port"), "shared-port")
         except CannotStart as error:
             log.error("%s", error)
             self.status = 1
@@ -412,20 +412,8 @@ class Server:
 
     def open_port(self, directive):
         """Return its listening sockets, one for each address. Raises CannotStart."""
-        is_derived = directive == "cluster-client-port"
-        port = cluster_client_port(self.config.get) if is_derived else self.config.get(directive)
-        sockets = []
-        for address in self.config.get("bind") if port else ():
-            sock = bound(address, port, directive)
-            if sock is None:
-                continue
-            host = sock.getsockname()[0]
-            try:
-                self.listen_on(sock, self.config.get("tcp-backlog"))
-            except OSError as error:
-                raise cannot_listen(error, host, port, directive) from None
-            sockets.append(sock)
-        return sockets
+        return listening(self.config, directive,
+                         lambda sock: set_client_options(sock, self.config.get("tcp-keepalive")))
 
     def accept_on(self, sockets, directive):
         has_tls = speaks_tls(self.config.get, directive)
@@ -458,23 +446,17 @@ class Server:
             self.sentinel.listen()
 
     def show_metrics(self):
-        port = self.config.get("metrics-port")
-        if not port:
+        if not self.config.get("metrics-port"):
             return
         from resp_kv.shell.pages import Pages  # prometheus-client takes a moment to load
 
-        listeners = []
-        for address in self.config.get("metrics-bind"):
-            sock = bound(address, port, "metrics-port")
-            if sock is not None:
-                sock.listen()
-                listeners.append(sock)
-                log.info("metrics: http://%s/metrics", written((plain_address(address), port)))
+        listeners = listening(self.config, "metrics-port")
+        for sock in listeners:
+            log.info("metrics: http://%s/metrics", written(sock.getsockname()))
         self.pages = Pages(self.node, self.why_not_ready, listeners, self.start)
 
     async def show_console(self):
-        port, host = self.config.get("console-port"), self.node.host
-        if not port:
+        if not self.config.get("console-port"):
             return
         from resp_kv.shell.console.console import Console  # aiohttp takes a moment to load
         from resp_kv.shell.console.health import Health
@@ -486,14 +468,12 @@ class Server:
         def admit(sock):
             self.driver.admit(sock, "")
 
-        self.console = Console(admit, self.member_addresses, host.may_enter, self.tls.for_client_ports,
-                               [self.config.get("cluster-announce-hostname")], history,
-                               Health(self.check_health, admit, self.own_address))
-        for address in self.config.get("console-bind"):
-            sock = bound(address, port, "console-port")
-            if sock is not None:
-                await self.console.listen(sock)
-                log.info("console: http://%s", written((plain_address(address), port)))
+        self.console = Console(admit, self.member_addresses, self.node.host.may_enter,
+                               self.tls.for_client_ports, [self.config.get("cluster-announce-hostname")],
+                               history, Health(self.check_health, admit, self.own_address))
+        for sock in listening(self.config, "console-port"):
+            await self.console.listen(sock)
+            log.info("console: http://%s", written(sock.getsockname()))
 
     def open_dumps(self):
         if self.dumps is None:
@@ -526,11 +506,6 @@ class Server:
         if self.node.is_holding_clients:
             return "waits for other nodes to learn the users"
         return "" if self.clock.agreed else "waits for other nodes to learn the time"
-
-    def listen_on(self, sock, backlog):
-        set_client_options(sock, self.config.get("tcp-keepalive"))
-        sock.listen(backlog)
-        sock.setblocking(False)
 
     def add_door(self, sock, tls=None, directive=None):
         if self.doors is None:
@@ -567,7 +542,8 @@ class Server:
         mode = self.config.get("unixsocketperm")
         if mode:
             os.chmod(path, mode)
-        self.listen_on(sock, backlog)
+        sock.listen(backlog)
+        sock.setblocking(False)
         self.add_door(sock)
 
     # -- regular work -------------------------------------------------------------------------

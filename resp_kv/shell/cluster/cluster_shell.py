@@ -36,13 +36,7 @@ from cluster.topology.format import decode_answer
 from cluster.topology.news import news
 from cluster.topology.redundancy import redundancy_of
 from cluster.topology.voter import FILE as VOTES_FILE
-from resp_kv.config.addresses import (
-    announced_cluster_client_port,
-    bus_port,
-    founding_version,
-    is_optional,
-    plain_address,
-)
+from resp_kv.config.addresses import announced_cluster_client_port, founding_version
 from resp_kv.member.member import TICK_MS, LocalMember
 from resp_kv.shell.busy.signals import BusySignals
 from resp_kv.shell.cluster.announcing import announced_ip, seeds_of
@@ -63,7 +57,7 @@ from resp_kv.shell.dumps.requests import DumpRequests
 from resp_kv.shell.durable_file import read_file
 from resp_kv.shell.expiry.markers import MarkerFilter
 from resp_kv.shell.folder_version import promised_version
-from resp_kv.shell.preflight import cannot_listen
+from resp_kv.shell.preflight import listening
 from resp_kv.shell.rollback.guard import RollbackGuard
 from resp_kv.shell.shipping.carrier import ShellCarrier
 from resp_kv.shell.sizing.cgroups import cpu_quota
@@ -159,17 +153,9 @@ class ClusterShell(Events):
         self.follow_config()
 
     def listen(self):
-        config = self.config
-        port = bus_port(config.get)
-        for address in config.get("bind") or ():
-            host = plain_address(address)
-            try:
-                self.peers.listen(host, port, config.get("tcp-backlog"))
-            except OSError as error:
-                if not is_optional(address):
-                    raise cannot_listen(error, host, port, "cluster-port") from None
-                continue
-            log.info("bus: ready for other nodes on %s port %d", host, port)
+        for sock in listening(self.config, "cluster-port"):
+            self.peers.listen(sock)
+            log.info("bus: ready for other nodes on %s port %d", *sock.getsockname()[:2])
         self.callers.listen(self.peers.strangers)
         self.membership.start()
         self.ticker.start()

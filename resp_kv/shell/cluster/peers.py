@@ -97,13 +97,7 @@ class Peers:
 
     # -- listening ----------------------------------------------------------------------------
 
-    def listen(self, host, port, backlog):
-        family = socket.AF_INET6 if ":" in host else socket.AF_INET
-        sock = socket.socket(family, socket.SOCK_STREAM)
-        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        sock.bind((host, port))
-        sock.listen(backlog)
-        sock.setblocking(False)
+    def listen(self, sock):
         self.listeners.append(sock)
         self.loop.add_reader(sock.fileno(), self.accept, sock)
 

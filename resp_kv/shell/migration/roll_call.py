@@ -38,7 +38,7 @@ from resp_kv.shell.host import is_loopback, written
 from resp_kv.shell.identity import Identity as StoredIdentity
 from resp_kv.shell.migration.early_link import EarlyLink
 from resp_kv.shell.migration.raising import older_document, raise_folder
-from resp_kv.shell.preflight import CannotStart, bound, ports
+from resp_kv.shell.preflight import CannotStart, listening
 
 log = logging.getLogger("resp_kv.cluster")
 
@@ -150,12 +150,10 @@ class RollCall:
         task.add_done_callback(self.tasks.discard)
 
     async def listen(self, directive: str, handler: Handler, has_tls: bool) -> None:
-        for name, port, words in ports(self.config):
-            for word in words if name == directive else ():
-                if sock := bound(word, port, directive):
-                    self.servers.append(await asyncio.start_server(
-                        lambda reader, writer: self.start(handler(reader, writer)), sock=sock,
-                        ssl=self.tls.server if has_tls else None))
+        for sock in listening(self.config, directive):
+            self.servers.append(await asyncio.start_server(
+                lambda reader, writer: self.start(handler(reader, writer)), sock=sock,
+                ssl=self.tls.server if has_tls else None))
 
     async def answer_clients(self) -> None:
         await asyncio.sleep(PATIENCE_S)

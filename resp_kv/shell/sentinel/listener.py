@@ -12,8 +12,7 @@ from resp_kv.commands.server import info_sections
 from resp_kv.sentinel.directory import Directory, Master
 from resp_kv.sentinel.discovery import Discovery
 from resp_kv.sentinel.session import Session
-from resp_kv.shell.preflight import bound, cannot_listen
-from resp_kv.shell.sockets.listeners import ACCEPT_RETRY_S, set_client_options
+from resp_kv.shell.sockets.listeners import ACCEPT_RETRY_S
 
 log = logging.getLogger("resp_kv.sentinel")
 
@@ -41,20 +40,9 @@ class SentinelListener:
 
     def listen(self) -> None:
         """Raises CannotStart."""
-        port = self.config.get("sentinel-port")
-        for address in self.config.get("bind"):
-            sock = bound(address, port, "sentinel-port")
-            if sock is None:
-                continue
-            host = sock.getsockname()[0]
-            try:
-                set_client_options(sock, self.config.get("tcp-keepalive"))
-                sock.listen(self.config.get("tcp-backlog"))
-            except OSError as error:
-                raise cannot_listen(error, host, port, "sentinel-port") from None
-            sock.setblocking(False)
+        for sock in self.server.open_port("sentinel-port"):
             self.acceptors.append(self.server.loop.create_task(self.accept_forever(sock)))
-            log.info("sentinel: listening on %s port %d", host, port)
+            log.info("sentinel: listening on %s port %d", *sock.getsockname()[:2])
         if self.server.cluster is not None and not is_whole(self.server.cluster.founder.plan.new[0]):
             log.warning("sentinel: database 0 is spread over the nodes, so scripts and transactions over "
                         "keys of several slots fail there. Give such applications a whole database "

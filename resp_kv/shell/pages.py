@@ -10,11 +10,12 @@ the port shows numbers and addresses, no keys and no values, and is open to this
 """
 
 import asyncio
-import contextlib
 import logging
-from email.parser import HeaderParser
+from contextlib import suppress
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler
+from io import BytesIO
 
-from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import choose_encoder
 
 from resp_kv.metrics.families import collect
@@ -26,22 +27,11 @@ log = logging.getLogger("resp_kv.server")
 TEXT = "text/plain; charset=utf-8"
 
 
-class Collected:
-    """What prometheus-client asks a registry for."""
-
-    def __init__(self, node):
-        self.node = node
-
-    def collect(self):
-        return collect(self.node)
-
-
 class Pages:
     """`not_ready()`: why this node is not ready, "" if it is. `start(coroutine)` runs one in the loop."""
 
     def __init__(self, node, not_ready, listeners, start):
-        self.registry, self.not_ready = CollectorRegistry(auto_describe=False), not_ready
-        self.registry.register(Collected(node))
+        self.node, self.not_ready = node, not_ready
         self.listeners, self.start, self.readers = listeners, start, 0
         self.thread = ProbeThread(listeners, node)
         asyncio.get_running_loop().add_reader(self.thread.channel, self.take_requests)
@@ -57,45 +47,57 @@ class Pages:
             self.start(self.serve(sock))
 
     async def serve(self, sock):
-        """One request; whoever is slow, sends too much or comes with too many others is left without an
-        answer."""
-        reader, writer = await asyncio.open_connection(sock=sock, limit=REQUEST_BYTES_MAX)
+        """One request, which has arrived in full. Whoever reads slowly or comes with too many others is left
+        without an answer."""
         self.readers += 1
         try:
-            if self.readers <= REQUESTS_MAX:
-                async with asyncio.timeout(REQUEST_S):
-                    head = await reader.readuntil(b"\r\n\r\n")
-                    writer.write(self.answer(head.decode("latin-1")))
-                    await writer.drain()
-        except (OSError, TimeoutError, asyncio.IncompleteReadError, asyncio.LimitOverrunError):
-            pass
+            with sock, suppress(OSError):
+                sock.setblocking(False)
+                if self.readers <= REQUESTS_MAX:
+                    response = Exchange(sock.recv(REQUEST_BYTES_MAX), self).response.getvalue()
+                    await asyncio.wait_for(asyncio.get_running_loop().sock_sendall(sock, response), REQUEST_S)
         except Exception:
             log.exception("a request at metrics-port failed")
         finally:
             self.readers -= 1
-            with contextlib.suppress(OSError):
-                writer.close()
 
-    def answer(self, head):
-        request, _, headers = head.partition("\r\n")
-        method, _, rest = request.partition(" ")
-        path = rest.partition(" ")[0].partition("?")[0]
-        if method not in ("GET", "HEAD"):
-            status, kind, body = "405 Method Not Allowed", TEXT, b"only GET and HEAD are answered here\n"
-        else:
-            status, kind, body = self.page(path, headers)
-        shown = b"" if method == "HEAD" else body
-        return (f"HTTP/1.1 {status}\r\nContent-Type: {kind}\r\nContent-Length: {len(body)}\r\n"
-                "Connection: close\r\n\r\n").encode() + shown
-
-    def page(self, path, headers):
+    def page(self, method, path, accepted):
         """(status, content type, body)"""
+        if method not in ("GET", "HEAD"):
+            return HTTPStatus.METHOD_NOT_ALLOWED, TEXT, b"only GET and HEAD are answered here\n"
         if path == "/metrics":
-            encoder, kind = choose_encoder(HeaderParser().parsestr(headers).get("Accept", ""))
-            return "200 OK", kind, encoder(self.registry)
+            encoder, kind = choose_encoder(accepted)
+            return HTTPStatus.OK, kind, encoder(self)
         if path == "/readyz":
-            reason = self.not_ready()
-            if reason:
-                return "503 Service Unavailable", TEXT, f"{printable(reason)}\n".encode()
-            return "200 OK", TEXT, b"ok\n"
-        return "404 Not Found", TEXT, b"there are /metrics, /healthz and /readyz\n"
+            if reason := self.not_ready():
+                return HTTPStatus.SERVICE_UNAVAILABLE, TEXT, f"{printable(reason)}\n".encode()
+            return HTTPStatus.OK, TEXT, b"ok\n"
+        return HTTPStatus.NOT_FOUND, TEXT, b"there are /metrics, /healthz and /readyz\n"
+
+    def collect(self):
+        """What an encoder of prometheus-client asks for."""
+        return collect(self.node)
+
+
+class Exchange(BaseHTTPRequestHandler):
+    """Answers a request into `response`. It works in memory, since a socket would block the loop."""
+
+    protocol_version = default_request_version = "HTTP/1.1"
+    server_version, sys_version = "resp-kv", ""
+
+    def __init__(self, request, pages):
+        self.rfile = BytesIO(request)
+        self.wfile = self.response = BytesIO()
+        self.raw_requestline = self.rfile.readline()
+        if self.parse_request():
+            path = self.path.partition("?")[0]
+            status, kind, body = pages.page(self.command, path, self.headers.get("Accept", ""))
+            self.send_response(status)
+            self.send_header("Content-Type", kind)
+            self.send_header("Content-Length", str(len(body)))
+            self.send_header("Connection", "close")
+            self.end_headers()
+            self.wfile.write(b"" if self.command == "HEAD" else body)
+
+    def log_message(self, *_):
+        """Requests are not logged."""

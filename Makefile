@@ -135,7 +135,7 @@ test-upgrade: $(READY)  #: builds the release before from the history, and upgra
 # The libraries come first on the path, so that the compiled modules and the test tools of .venv are reused.
 test-lowest: $(READY) $(LOWEST)/.installed  #: the lowest versions of libraries that pyproject.toml allows
 	LOWEST=yes PYTHONPATH="$(abspath $(LOWEST))" $(BIN)/pytest tests/package/test_libraries.py \
-		tests/resp_kv/autoscale/test_kubernetes.py tests/resp_kv/cli/test_output.py tests/resp_kv/metrics $(ARGS)
+		tests/resp_kv/autoscale tests/resp_kv/cli/test_output.py tests/resp_kv/metrics $(ARGS)
 
 $(LOWEST)/.installed: pyproject.toml | $(READY)
 	@rm -rf $(LOWEST)

@@ -343,30 +343,19 @@ class Server:
             self.engine.syncs_each_commit = policy == "always"
             self.driver.use_sync_policy(policy == "always")
 
-        def set_pair_limit(limit_bytes):
-            shared.pair_bytes_max = limit_bytes
-
         def set_output_limits(limits):
             self.output_limits = limits
             self.driver.allow_unsent(max(limits["normal"][:2]))
 
-        def set_siblings(siblings_max):
-            shared.siblings_max = siblings_max
+        def set_shared(field):
+            return partial(setattr, shared, field)
 
-        def set_clock_entries(entries_max):
-            shared.clock_entries_max = entries_max
-
-        def set_packed_items(items_max):
-            shared.packed_items_max = items_max
-
-        def set_packed_bytes(bytes_max):
-            shared.packed_bytes_max = bytes_max
-
-        for name, apply in (("appendfsync", set_sync), ("collection-packed-items", set_packed_items),
-                            ("collection-packed-bytes", set_packed_bytes),
-                            ("max-pair-bytes", set_pair_limit),
-                            ("siblings-max", set_siblings),
-                            ("vector-clock-max-entries", set_clock_entries),
+        for name, apply in (("appendfsync", set_sync),
+                            ("collection-packed-items", set_shared("packed_items_max")),
+                            ("collection-packed-bytes", set_shared("packed_bytes_max")),
+                            ("max-pair-bytes", set_shared("pair_bytes_max")),
+                            ("siblings-max", set_shared("siblings_max")),
+                            ("vector-clock-max-entries", set_shared("clock_entries_max")),
                             ("tcp-keepalive", self.driver.listeners.use_keepalive),
                             ("maxclients", lambda _: self.share_files()),
                             ("client-output-buffer-limit", set_output_limits)):

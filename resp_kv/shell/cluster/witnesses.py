@@ -7,13 +7,14 @@ A replica that has lost keys waits for this node, from which it can fetch nothin
 whole, as long as another replica of the partition is.
 """
 
+import asyncio
 import logging
 import os
-import socket
 import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from typing import Any
 
-from cluster.bus.wire import frame_of, split_frame
 from cluster.mending.replacement import Place, questions_for
 from cluster.placement.document import DOCUMENT_FILE, from_json
 from cluster.repair.format import (
@@ -27,7 +28,8 @@ from cluster.repair.format import (
     encode_known,
 )
 from resp_kv.shell import supervisor
-from resp_kv.shell.cluster.handshake import Greeting, Identity, Refusal
+from resp_kv.shell.cluster.early_link import EarlyLink
+from resp_kv.shell.cluster.handshake import Identity, Refusal
 from resp_kv.shell.durable_file import read_file
 from resp_kv.shell.identity import Identity as StoredIdentity
 
@@ -57,7 +59,9 @@ def await_whole_replicas(config: Any, tls: Any, damage: str) -> bool:
             own = Identity(document.cluster_id, identity.node_id, identity.generation, 0, place.node_id)
             address = f"{place.ip}:{place.port}"
             try:
-                answers[address] = answers_of(place, asked, own, config, tls)
+                with ThreadPoolExecutor(1) as thread:      # the loop of a half-opened node must not turn
+                    call = answers_of(place, asked, own, config, tls)
+                    answers[address] = thread.submit(asyncio.run, call).result()
             except Refusal as refusal:
                 missing.append(f"{address} refuses: {refusal}")
             except (OSError, ValueError):
@@ -75,13 +79,24 @@ def await_whole_replicas(config: Any, tls: Any, damage: str) -> bool:
         time.sleep(PAUSE_S)
 
 
-def answers_of(place: Any, asked: list[list[Place]], own: Identity, config: Any,
-               tls: Any) -> dict[Place, int]:
-    """Return the bits that a member gives for each partition. Raises as a Call does."""
-    with Call(place, tls.client if config.get("tls-cluster") else None) as call:
-        call.greet(config, own._replace(clock_ms=time.time_ns() // 1_000_000))
+async def answers_of(place: Any, asked: list[list[Place]], own: Identity, config: Any,
+                     tls: Any) -> dict[Place, int]:
+    """Return the bits that a member gives for each partition. Raises OSError, ValueError and Refusal."""
+    address, context = (place.ip, place.bus_port), tls.client if config.get("tls-cluster") else None
+    reader, writer = await asyncio.wait_for(asyncio.open_connection(*address, ssl=context), ANSWER_S)
+    with closing(writer):
+        link = EarlyLink(reader, writer, address, opens=True)
+        own = own._replace(clock_ms=time.time_ns() // 1_000_000)
+        if (await asyncio.wait_for(link.greet(config, own), ANSWER_S)).node != place.node_id:
+            raise Refusal("another node has its address")
         return {partition: bits for places in asked
-                for partition, bits in zip(places, call.ask(places) or bytes(len(places)), strict=True)}
+                for partition, bits in zip(places, await ask(link, places), strict=True)}
+
+
+async def ask(link: EarlyLink, places: list[Place]) -> bytes:
+    link.send(QUESTION, Message(KNOWN, 0, *places[0], 0, 0, 0, encode_known(places)).encode())
+    answer = decode_message(await asyncio.wait_for(link.receive_next(ANSWER), ANSWER_S))
+    return bytes(len(places) if answer.complaint or not answer.content else answer.content)
 
 
 def not_whole_enough(answers: dict[str, dict[Place, int]]) -> list[str]:
@@ -89,53 +104,3 @@ def not_whole_enough(answers: dict[str, dict[Place, int]]) -> list[str]:
     whole = {partition for some in answers.values() for partition, bits in some.items() if bits & COMPLETE}
     return [address for address, some in answers.items()
             if not (some.keys() <= whole and all(bits & (COMPLETE | MENDING) for bits in some.values()))]
-
-
-class Call:
-    """A link that blocks. All methods raise OSError, ValueError and Refusal."""
-
-    def __init__(self, place: Any, context: Any) -> None:
-        self.node_id, self.received = place.node_id, b""
-        self.sock = socket.create_connection((place.ip, place.bus_port), ANSWER_S)
-        if context is not None:
-            self.sock = context.wrap_socket(self.sock)
-
-    def __enter__(self) -> "Call":
-        return self
-
-    def __exit__(self, *failure: object) -> None:
-        self.sock.close()
-
-    def greet(self, config: Any, own: Identity) -> None:
-        greeting = Greeting(config.get("cluster-secret").encode(), opens=True,
-                            old_secret=config.get("cluster-old-secret").encode())
-        answer = greeting.hello()
-        while answer is not None:
-            self.sock.sendall(frame_of(answer[0], body=answer[1]))
-            kind, body = self.receive("IJE")
-            if kind == "E":
-                raise Refusal(body.decode(errors="replace"))
-            answer = greeting.take(kind, body, own)
-        if greeting.other is None or greeting.other.node != self.node_id:
-            raise Refusal("another node has its address")
-
-    def ask(self, places: list[Place]) -> bytes:
-        question = Message(KNOWN, 0, *places[0], 0, 0, 0, encode_known(places))
-        self.sock.sendall(frame_of(QUESTION, body=question.encode()))
-        answer = decode_message(self.receive(ANSWER)[1])
-        return b"" if answer.complaint else bytes(answer.content)
-
-    def receive(self, kinds: str) -> tuple[str, bytes]:
-        """Return the kind and the body of the next frame that has one of these kinds."""
-        end_s = time.monotonic() + ANSWER_S
-        while time.monotonic() < end_s:
-            if (frame := split_frame(self.received)) is not None:
-                length, kind, _, _, body = frame
-                self.received = self.received[length:]
-                if kind in kinds:
-                    return kind, body
-            elif piece := self.sock.recv(1 << 16):
-                self.received += piece
-            else:
-                break
-        raise TimeoutError

@@ -24,6 +24,7 @@ import time
 from collections.abc import Callable, Coroutine
 from typing import Any
 
+from cluster.members.gossip_format import DOCUMENT, ROUND, Header, decode_document, encode_round
 from cluster.members.seeds import Address
 from cluster.placement.cluster_version import FIRST, OLDEST
 from cluster.placement.document import Document, DocumentError, Member
@@ -33,10 +34,10 @@ from resp_kv import __version__
 from resp_kv.config.addresses import speaks_tls
 from resp_kv.shell import supervisor
 from resp_kv.shell.cluster.announcing import seeds_of
+from resp_kv.shell.cluster.early_link import EarlyLink
 from resp_kv.shell.cluster.handshake import TWO_WAYS, Identity, OlderCluster, Refusal
 from resp_kv.shell.host import is_loopback, written
 from resp_kv.shell.identity import Identity as StoredIdentity
-from resp_kv.shell.migration.early_link import EarlyLink
 from resp_kv.shell.migration.raising import older_document, raise_folder
 from resp_kv.shell.preflight import CannotStart, listening
 
@@ -211,8 +212,16 @@ class RollCall:
         if other.newest == OLDEST:
             if not (link.opens and self.me.cluster):
                 return
-            await link.check_document(self.me.cluster)
+            await check_document(link, self.me.cluster)
         self.has_met_current = True
+
+
+async def check_document(link: EarlyLink, cluster_id: str) -> None:
+    """Raise OlderCluster if the other side's topology document is of an older version. A member sends it to
+    any other that shows an earlier epoch."""
+    link.send("G", encode_round(ROUND, Header(bytes.fromhex(cluster_id[:16]), 0, bytes(8), 0, 0), [], []))
+    if decode_document(await link.receive_next("G", DOCUMENT))[2].cluster_version < OLDEST:
+        raise OlderCluster("its `cluster upgrade` was interrupted")
 
 
 async def turn_away(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -1,13 +1,14 @@
-"""A connection on the bus of a node that has not opened its data, and so has no driver (roll_call.py)."""
+"""A connection on the bus of a node that has not opened its data, and so has no driver.
+
+witnesses.py and shell/migration/roll_call.py use it.
+"""
 
 import asyncio
 import json
 from typing import Any
 
 from cluster.bus.wire import BadFrame, frame_of, split_frame
-from cluster.members.gossip_format import DOCUMENT, ROUND, Header, decode_document, encode_round
 from cluster.members.seeds import Address
-from cluster.placement.cluster_version import OLDEST
 from cluster.placement.document import DOCUMENT_BYTES_MAX
 from resp_kv.shell.cluster.handshake import Greeting, Identity, OlderCluster, Refusal
 from resp_kv.shell.cluster.peers import complaint_in
@@ -46,18 +47,15 @@ class EarlyLink:
             self.send(*answer)
         return other
 
-    async def check_document(self, cluster_id: str) -> None:
-        """Raise OlderCluster if the other side's topology document is of an older version. A member sends it
-        to any other that shows an earlier epoch."""
-        self.send("G", encode_round(ROUND, Header(bytes.fromhex(cluster_id[:16]), 0, bytes(8), 0, 0), [], []))
-        kind, body = await self.receive()
-        while kind != "G" or not body.startswith(DOCUMENT):
-            kind, body = await self.receive()
-        if decode_document(body)[2].cluster_version < OLDEST:
-            raise OlderCluster("its `cluster upgrade` was interrupted")
-
     def send(self, kind: str, body: bytes) -> None:
         self.writer.write(frame_of(kind, body=body))
+
+    async def receive_next(self, kind: str, start: bytes = b"") -> bytes:
+        """Return the body of the next frame of this kind that begins like this."""
+        while True:
+            found, body = await self.receive()
+            if found == kind and body.startswith(start):
+                return body
 
     async def receive(self) -> tuple[str, bytes]:
         while (frame := split_frame(self.received)) is None:

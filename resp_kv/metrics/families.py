@@ -10,6 +10,7 @@ from itertools import accumulate, starmap
 from prometheus_client import ProcessCollector
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
 
+from cluster.placement.member import GONE
 from cluster.quorum.levels import text_of
 from cluster.repair.transfers import UNKNOWN
 from cluster.topology.redundancy import available_copies, redundancy_of
@@ -17,7 +18,6 @@ from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.dead_data import CAUSES, KINDS, DeadData, holders_of
 from resp_kv.metrics.catalogue import METRICS, PREFIX
-from resp_kv.node.cluster_view import GONE
 from resp_kv.node.stats import ERROR_CODES
 from resp_kv.printable import printable
 
@@ -95,7 +95,7 @@ def collect(node):
     yield from storage(node)
     yield from eviction(node)
     yield from loop(node)
-    if node.cluster is not None and node.cluster.ready:
+    if node.cluster is not None:
         yield from cluster(node.cluster)
         yield from peers(node)
         yield from starmap(single, node.others.cross_slot_fields().items())

@@ -12,14 +12,12 @@ DBSIZE show a cluster client follows, so that the nodes of one data centre show 
 
 from typing import NamedTuple, Protocol
 
-from cluster.placement.cluster_version import OLDEST
+from cluster.members.detector import DOWN
 from cluster.placement.databases import is_whole
 from cluster.placement.keys import SLOTS
+from cluster.placement.member import GONE
 from cluster.topology.relocation import misplacement
 from resp_kv.config.kinds import Copies
-
-UP, SUSPECT, UNREACHABLE, DOWN = "up", "suspect", "unreachable", "down"
-GONE = "gone"                      # it is no member any more
 
 
 class NodeLine(NamedTuple):
@@ -49,68 +47,9 @@ class Refusals(Protocol):
     def refused_lately(self) -> list[str]: ...
 
 
-class ClusterView:
-    """A node that is on its own, or still waits for the others."""
-
-    ready = False
-
-    @property
-    def version(self):
-        """The cluster version."""
-        return OLDEST
-
-    @property
-    def collection_copies(self):
-        """Bytes and number of the large collections that it holds in memory as their leader."""
-        return 0, 0
-
-    @property
-    def slots_unserved(self):
-        """Of how many slots the configured levels cannot be met now."""
-        return SLOTS
-
-    def refilling_among(self, places):
-        """Return how many partitions of these (first, last) slots lack data that was lost here."""
-        return 0
-
-    @property
-    def epoch(self):
-        return 0
-
-    @property
-    def members(self):
-        return ()
-
-    @property
-    def status(self):
-        return ""
-
-    def lines(self):
-        return []
-
-    def behind(self):
-        """Return {member: the partitions in which it lacks data, as bits}."""
-        return {}
-
-    def disk_hang(self, member):
-        """Return what another member has said about the disk in which its event loop hangs, or ""."""
-        return ""
-
-    def misplaced(self):
-        """Return a sentence for each member whose new place has not reached the topology."""
-        return []
-
-    def refusals(self):
-        """Return {member: why this node has no connection to it}, where more is known than silence, and
-        sentences about other nodes that were refused just now."""
-        return {}, []
-
-
-class LiveView(ClusterView):
+class LiveView:
     """Of a ClusterNode that has a document. `shared` is told what this node shows in SCAN. `peers` holds
     its connections to other nodes."""
-
-    ready = True
 
     def __init__(self, cluster_node, shared, peers: Refusals | None = None):
         self.membership, self.coordinator = cluster_node.membership, cluster_node.coordinator
@@ -125,6 +64,7 @@ class LiveView(ClusterView):
 
     @property
     def collection_copies(self):
+        """Bytes and number of the large collections that it holds in memory as their leader."""
         residents = self.cluster_node.replica.indexes.residents
         return residents.bytes, len(residents)
 
@@ -142,6 +82,7 @@ class LiveView(ClusterView):
 
     @property
     def version(self):
+        """The cluster version."""
         return self.document.cluster_version
 
     @property
@@ -157,10 +98,6 @@ class LiveView(ClusterView):
     def copies(self):
         """Of each key, for INFO: 3, or dc1=3,dc2=2 (clients cut its lines at colons)."""
         return Copies().show(self.document.replication).replace(":", "=")
-
-    @property
-    def status(self):
-        return self.membership.status()
 
     def refresh(self):
         """Somebody went down or came back, or there is another document: slots have other masters."""
@@ -199,6 +136,7 @@ class LiveView(ClusterView):
         return lines
 
     def behind(self):
+        """Return {member: the partitions in which it lacks data, as bits}."""
         standings = self.cluster_node.standings
         behind = {member: partitions for member, partitions in standings.demoted.items()
                   if not standings.slow >> member & 1}
@@ -207,21 +145,26 @@ class LiveView(ClusterView):
         return behind
 
     def disk_hang(self, member):
+        """Return what another member has said about the disk in which its event loop hangs, or ""."""
         return self.cluster_node.standings.disk_judge.stall_of(member)
 
     def misplaced(self):
+        """Return a sentence for each member whose new place has not reached the topology."""
         return [sentence for member, place in self.membership.places().items()
                 if self.membership.alive[member] and (sentence := misplacement(self.members[member], place))]
 
     def refusals(self):
+        """Return {member: why this node has no connection to it}, where more is known than silence, and
+        sentences about other nodes that were refused just now."""
         if self.peers is None:
-            return super().refusals()
+            return {}, []
         return {member: self.peers.refusal_at(self.membership.address_of(member))
                 for member in self.document.present}, self.peers.refused_lately()
 
     @property
     def slots_unserved(self):
-        """All of them until the time is known: no write is taken before. All of them after a halt, too."""
+        """Of how many slots the configured levels cannot be met now. All of them until the time is known: no
+        write is taken before. All of them after a halt, too."""
         if not self.shared.clock.agreed or self.coordinator.env.broken_invariant:
             return SLOTS
         databases = self.document.databases
@@ -230,6 +173,7 @@ class LiveView(ClusterView):
         return self.coordinator.roster.partitions_unserved(wholes) * SLOTS // self.document.partitions
 
     def refilling_among(self, places):
+        """Return how many partitions of these (first, last) slots lack data that was lost here."""
         replica = self.coordinator.replica
         if not replica.refilling_count:
             return 0

@@ -20,6 +20,7 @@ import uvloop
 
 from cluster.errors import DamagedStore, StoreError
 from cluster.placement.document import DocumentError
+from cluster.placement.member import GONE
 from cluster.storage.keyspace import Keyspace
 from cluster.storage.shared import Shared
 from cluster.storage.zones import OWN_RECORDS
@@ -33,7 +34,6 @@ from resp_kv.config.addresses import client_port, plain_address, speaks_tls
 from resp_kv.documents import libraries as json_libraries
 from resp_kv.errors import CommandError
 from resp_kv.eviction.alone import LocalEviction
-from resp_kv.node.cluster_view import GONE
 from resp_kv.node.node import Node
 from resp_kv.node.stats import RATE_SAMPLES
 from resp_kv.resp.spool import spool_into

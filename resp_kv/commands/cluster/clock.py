@@ -7,12 +7,12 @@ How it is found out stands in cluster/members/timekeeper.pyx; what to do about a
 written to in docs/troubleshoot.md.
 """
 
+from cluster.placement.member import GONE
 from cluster.storage.ahead import Ahead
 from cluster.versions.unix_time import unix_moment
 from resp_kv.commands.cluster.servers import lines, time_of
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError
-from resp_kv.node.cluster_view import GONE
 from resp_kv.resp.values import OK
 
 POLL_MS = 5
@@ -31,7 +31,7 @@ def clock(client, args):
     if len(args) > 2 or (len(args) == 2 and args[1].upper() != b"TRUST"):
         raise CommandError("ERR syntax error")
     if len(args) == 2:
-        if cluster is None or not cluster.ready:
+        if cluster is None:
             raise CommandError("ERR this node is not part of a cluster: it goes by its own clock")
         cluster.trust_clock()
         return OK
@@ -54,7 +54,7 @@ def own_store(client):
 
 def shown(client, own, newest_hlc, records_ahead):
     cluster = client.node.cluster
-    keeper = cluster.timekeeper if cluster is not None and cluster.ready else None
+    keeper = cluster.timekeeper if cluster is not None else None
     return {
         "time-ms": unix_moment(own, own.now_ms), "agreed": "yes" if own.agreed else "no",
         "correction-ms": 0 if keeper is None else -cluster.cluster_node.clock_jumps.astray_ms,

@@ -14,14 +14,16 @@ in refused.py.
 from functools import partial
 from typing import NamedTuple
 
+from cluster.members.detector import DOWN, SUSPECT, UP
 from cluster.placement.keys import SLOTS, slot_of
+from cluster.placement.member import GONE
 from resp_kv.commands.cluster.map_ports import check_ports, port_for
 from resp_kv.commands.keys.scanning import check_complete
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.table import arg, command, container
 from resp_kv.config.addresses import announced_cluster_client_port, founding_version
 from resp_kv.errors import CommandError
-from resp_kv.node.cluster_view import DOWN, GONE, SUSPECT, UP, NodeLine
+from resp_kv.node.cluster_view import NodeLine
 from resp_kv.printable import printable
 from resp_kv.resp.values import OK, Verbatim
 
@@ -143,7 +145,7 @@ def own_address(client):
 
 def epoch(node):
     cluster = node.cluster
-    return cluster.epoch if cluster is not None and cluster.epoch else EPOCH
+    return cluster.epoch if cluster is not None else EPOCH
 
 
 @reading("info", since="3.0.0", tips=CHANGING, summary="The state of the cluster in numbers.")

@@ -13,10 +13,11 @@ and get an ordinary port where no other fits:
 from collections.abc import Iterable
 from typing import Any
 
+from cluster.members.detector import DOWN
 from cluster.placement.cluster_version import CLIENT_PORT_BY_DEFAULT
 from resp_kv.config.addresses import TOOL_NAME, founding_version, has_both_protocols, speaks_tls
 from resp_kv.errors import CommandError
-from resp_kv.node.cluster_view import DOWN, NodeLine
+from resp_kv.node.cluster_view import NodeLine
 
 NO_PORT = ("ERR no map of slots: {} names no port for cluster clients. Set cluster-client-port there, or "
            "cluster-announce-client-port behind a NAT (docs/clients.md). KV.NODES lists the nodes")

@@ -14,12 +14,12 @@ from functools import partial, reduce
 from cluster.atomic.marking import first_name_of
 from cluster.placement.databases import is_whole
 from cluster.placement.keys import stored_key
+from cluster.placement.member import GONE
 from cluster.placement.partitions import slots_of
 from cluster.versions.state import merge, winner
 from resp_kv.commands.cluster.servers import address_of, dot_words, lines, time_of
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import SyntaxFault
-from resp_kv.node.cluster_view import GONE
 
 placement_command = partial(command, group="cluster", acl_categories=("@slow",))
 CHANGING = ("nondeterministic_output",)

@@ -18,6 +18,7 @@ A node is named by its address, its id, or the beginning of its id. Each answers
 
 from functools import partial
 
+from cluster.members.detector import DOWN
 from cluster.placement.assignment import AT_REST
 from cluster.placement.member import GONE
 from cluster.topology import changes
@@ -27,7 +28,6 @@ from resp_kv.commands.cluster.servers import address_of, addresses_of, lines
 from resp_kv.commands.table import arg, command
 from resp_kv.config.kinds import Copies
 from resp_kv.errors import CommandError, SyntaxFault
-from resp_kv.node.cluster_view import DOWN
 from resp_kv.resp.values import OK
 
 POLL_MS = 2
@@ -48,7 +48,7 @@ def cluster_of(client):
     cluster = client.node.cluster
     if cluster is None and client.node.traffic.replicated:
         raise CommandError(f"ERR this node is not part of a cluster yet: {client.node.others.why_unformed()}")
-    if cluster is None or not cluster.ready:
+    if cluster is None:
         raise CommandError("ERR this node is not part of a cluster")
     return cluster
 

@@ -9,6 +9,7 @@ from typing import Any
 
 from cluster.placement.databases import is_whole
 from cluster.placement.keys import SLOTS, run_of, slot_of
+from cluster.placement.member import GONE
 from resp_kv.commands.cluster.placement import placement
 from resp_kv.commands.cluster.servers import address_of, lines
 from resp_kv.commands.hot_keys.findings import Entry, Findings, ask_members, merged, readable
@@ -18,7 +19,6 @@ from resp_kv.commands.hot_keys.sketch import CALLS, CPU, NET
 from resp_kv.commands.hot_keys.watch import RANKINGS, findings_of_watch
 from resp_kv.commands.table import arg
 from resp_kv.errors import SyntaxFault
-from resp_kv.node.cluster_view import GONE
 
 SPAN_MS_MIN = 1000
 

@@ -316,7 +316,7 @@ def cluster(node):
     if node.cluster_enabled and node.mode != "cluster":      # tools cannot ask CLUSTER INFO then
         state = cluster_state(node)
         lines += [("cluster_standalone", 1), *[(name, state[name]) for name in STATE_FIELDS]]
-    if node.cluster is None or not node.cluster.ready:
+    if node.cluster is None:
         return lines
     coordinator = node.cluster.coordinator
     lines += [("cluster_copies", node.cluster.copies), ("cluster_dc", node.cluster.dc)]

@@ -4,9 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from cluster.members.detector import DOWN, UP
 from cluster.placement.document import found
 from cluster.placement.keys import SLOTS
-from resp_kv.node.cluster_view import DOWN, UP, LiveView
+from resp_kv.node.cluster_view import LiveView
 from tests.cluster.topology import member_of
 
 MEMBERS = [member_of(number, dc) for number, dc in enumerate("aaabbb")]

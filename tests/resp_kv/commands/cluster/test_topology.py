@@ -5,18 +5,17 @@ from types import SimpleNamespace
 
 import pytest
 
+from cluster.members.detector import DOWN
 from cluster.placement.assignment import FILLED, FILLING
 from cluster.placement.document import found
 from cluster.placement.member import DEAD, IN, LEAVING
 from cluster.topology.changes import Refused
-from resp_kv.node.cluster_view import DOWN, ClusterView, NodeLine
+from resp_kv.node.cluster_view import NodeLine
 from tests.cluster.topology import member_of
 from tests.resp_kv.commands.replies import is_error
 
 
-class View(ClusterView):
-    ready = True
-
+class View:
     def __init__(self, count):
         self.document = found([member_of(number) for number in range(count)], 64, 3)
         self.membership, self.down, self.register = SimpleNamespace(index=0), set(), self
@@ -32,6 +31,18 @@ class View(ClusterView):
         return [NodeLine(member.node_id, member.ip, member.port, member.bus_port, "", member.dc, member.rack,
                          member.weight, DOWN if number in self.down else "up", number == 0, ())
                 for number, member in enumerate(self.document.members)]
+
+    def behind(self):
+        return {}
+
+    def disk_hang(self, member):
+        return ""
+
+    def misplaced(self):
+        return []
+
+    def refusals(self):
+        return {}, []
 
 
 @pytest.fixture

@@ -36,7 +36,7 @@ from cluster.versions.packed cimport Packed, open_packed, packed_items
 from cluster.versions.rewriting cimport retime
 from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Unwrapped
-from cluster.versions.state import parse_context
+from cluster.versions.context import parse_context
 from cluster.versions.told import context_of
 from cluster.versions.state cimport live, merge, state_of_head, winner
 from cluster.versions.summary cimport may_have_summary

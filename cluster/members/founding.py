@@ -44,7 +44,8 @@ from cluster.placement.claim import claim
 from cluster.placement.clock_setting import ClockSetting
 from cluster.placement.cluster_version import CLOCK_SETTING, NEWEST
 from cluster.placement.databases import SPREAD
-from cluster.placement.document import check_member, found
+from cluster.placement.document import found
+from cluster.placement.member import check_member
 from cluster.placement.moving import copied_from
 
 FOUNDERS_MAX = 200

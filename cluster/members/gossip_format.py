@@ -30,14 +30,8 @@ import zlib
 from functools import lru_cache
 from typing import NamedTuple
 
-from cluster.placement.document import (
-    DOCUMENT_BYTES_MAX,
-    DocumentError,
-    Member,
-    check_member,
-    from_wire,
-)
-from cluster.placement.member import MEMBERS_MAX
+from cluster.placement.document import DOCUMENT_BYTES_MAX, DocumentError, Member, from_wire
+from cluster.placement.member import MEMBERS_MAX, check_member
 
 FORMAT = 2
 ROUND, ANSWER, FOUNDING, FOUNDING_ANSWER, DOCUMENT, REFUSAL = b"G", b"g", b"F", b"f", b"D", b"N"

@@ -52,7 +52,8 @@ from cluster.members.gossip_format import (
 )
 from cluster.placement.claim import claim
 from cluster.placement.cluster_version import OLDEST
-from cluster.placement.document import DocumentError, check_member
+from cluster.placement.document import DocumentError
+from cluster.placement.member import check_member
 from cluster.placement.steps import check_follows
 from cluster.timing import timers
 from cluster.timing.stopwatch import Stopwatch
@@ -154,7 +155,7 @@ class Membership:
         self.urgent = False     # there are reports that should not wait for the period's end
         self.timer = None
         self.newer_self = 0     # generation of another process with this node's id, if one was met
-        self.bytes_sent = self.bytes_received = 0
+        self.bytes_sent = 0
         self.stopwatches = defaultdict(Stopwatch)      # by member
         # The port that a node shares with the other processes of its server, or 0. Only the handshake tells
         # it, so the shell puts another function here, which knows this node and the sender of a payload.
@@ -212,7 +213,6 @@ class Membership:
         """A payload from the node that the handshake named. Returns the one to send back, or None.
         Raises BadGossip, having changed nothing: close the connection then."""
         now = self.env.monotonic_ms
-        self.bytes_received += len(payload)
         reply = self.receivers[kind_of(payload)](from_id, payload, now)
         self.bytes_sent += len(reply or b"")
         return reply

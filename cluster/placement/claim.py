@@ -37,7 +37,7 @@ from mmh3 import hash64
 
 from cluster.placement.balance import Shelves
 from cluster.placement.partitions import PARTITIONS_DEFAULT, check_partitions
-from cluster.placement.placement import Member, Placement
+from cluster.placement.placement import Placement
 from cluster.placement.ring import VNODES_DEFAULT, Ring, partition_point
 from cluster.placement.shares import (
     Band,
@@ -49,8 +49,6 @@ from cluster.placement.shares import (
     within_one,
 )
 from cluster.placement.spread import Spread
-
-__all__ = ["Member", "Placement", "claim"]
 
 
 def claim(members, partitions=PARTITIONS_DEFAULT, replication=3, previous=None, *,

@@ -48,14 +48,11 @@ from cluster.placement.member import (
     LEAVING,
     Member,
     Standing,
-    check_member,
     check_members,
     is_id,
     is_number,
 )
 from cluster.placement.voters import VOTERS_MAX, choose_voters
-
-__all__ = ["Document", "DocumentError", "Member", "check_member", "found", "from_json", "from_wire", "is_id"]
 
 FORMAT, FORMAT_WITH_DATABASES, FORMAT_WITH_VERSION = 2, 3, 4
 DOCUMENT_FILE = "cluster.json"
@@ -146,13 +143,6 @@ class Document:
     def counted_members(self):
         """The members, each on the machine that it counts as when copies are placed and counted."""
         return by_server(self.members, dict(self.shared_ports)) if self.counts_servers else self.members
-
-    def at(self, address):
-        """The member whose address was (host, bus port) when it joined, or None."""
-        for number in self.present:
-            if self.members[number].is_at(address):
-                return number
-        return None
 
     # -- partitions ---------------------------------------------------------------------------
 

@@ -175,10 +175,6 @@ class Repairer:
                 rest_ms = self.options.interval_ms / HASTE - (self.clock.now_ms - part.proved_ms)
                 part.due_ms = min(part.due_ms, self.env.monotonic_ms + max(0, rest_ms))
 
-    def ready(self, partition):
-        """Whether this node's replica of a partition is complete, as far as it knows."""
-        return not self.replica.is_refilling(partition)
-
     def garbage(self):
         """(ms, hlc): a compaction may leave out what expired before the time and tombstones, both only
         below the hlc. The line's own time judges expiry, so that all replicas agree about it. Hints are

@@ -49,7 +49,7 @@ class Round:
         self.repairer, self.part, self.then = repairer, part, then
         self.where = part.where
         self.members, self.missing = list(members), list(missing)
-        self.before_hlc, self.began_ms = before_hlc, repairer.env.monotonic_ms
+        self.before_hlc = before_hlc
         self.unmet = list(members)         # not met since something old was learnt from another
         self.again = []                    # not met since something young was
         self.asked = part.asked

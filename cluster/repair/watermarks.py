@@ -146,8 +146,8 @@ class Watermarks:
         tombstone hides may still come."""
         return min(map(self.purge_lines.__getitem__, partitions), default=None)
 
-    def write(self, partition, verified_hlc, line_hlc, refilling, tenure=None):
-        row = verified_hlc, line_hlc, refilling, self.tenure(partition) if tenure is None else tenure
+    def write(self, partition, verified_hlc, line_hlc, refilling):
+        row = verified_hlc, line_hlc, refilling, self.tenure(partition)
         if self.rows.get(partition) != row:
             self.keep(partition, row)
             self.set(partition, *row)

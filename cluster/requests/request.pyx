@@ -93,10 +93,6 @@ cdef class Request:
     def was_overtaken(self):
         return self.result == OVERTAKEN
 
-    @property
-    def was_declined(self):
-        return self.result == DECLINED
-
     cdef bint is_blocked(self) noexcept:
         """Return whether this node's own replica has yet to do its part."""
         return False

@@ -31,10 +31,6 @@ cdef class OwnStamps(Account):
     def __dealloc__(self):
         free(self.ring)
 
-    @property
-    def open_count(self):
-        return sum([opened_at(self, place).ending == STILL_OPEN for place in range(self.head, self.tail)])
-
     cdef uint64_t open(self, Stamps stamps) except 0:
         """Return the place of new stamps, for `close`. Those that a command has made some time before its
         write count from the last ones on, since the earlier part of the account may have been reported."""

@@ -20,7 +20,8 @@ from cluster.errors import KeyTooLong, NeedsDisk, StoreError, WrongType
 from cluster.versions.head import (
     change_alone, create_alone, decode_head, expire_alone, has_fields_ended, is_field_due, key_deadline_ms,
     packed_bytes, restamp_alone, spread_alone, summarize_alone, summary_of)
-from cluster.versions.state import State, annotate, from_record, parse_context, prune, put, to_record
+from cluster.versions.state import State, annotate, from_record, prune, put, to_record
+from cluster.versions.context import parse_context
 from cluster.versions.told import context_of
 from cluster.versions.state import blind as blind_state
 from cluster.placement.keys import run_of, stored_key

@@ -50,7 +50,7 @@ from cluster.errors import StoreFault
 from cluster.versions.count cimport is_joined
 from cluster.versions.fields import Malformed
 from cluster.versions.expiry cimport (
-    Expiry, checked_deadline, deadline_or_never, expiry_from, has_expiry, has_passed, is_mark, lane_in,
+    Expiry, checked_deadline, deadline_or_never, expiry_from, has_expiry, has_passed, is_mark,
     same_expiry)
 from cluster.versions.fields cimport (
     Dot, Input, fold, number_bytes, put_dot, put_number, put_text, put_u64, take_byte, take_count, take_dot,
@@ -112,14 +112,6 @@ cdef class Head:
     @property
     def deadline_ms(self):
         return checked_deadline(self.expiry)
-
-    @property
-    def lane(self):
-        return lane_in(self.expiry)
-
-    @property
-    def expiry_word(self):
-        return self.expiry.word
 
     def __repr__(self):
         return (f"Head(newest=({self.hlc}, {self.actor}), tag={chr(self.tag)!r}, adds={self.adds}, "

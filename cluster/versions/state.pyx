@@ -41,7 +41,7 @@ for the eye.
 """
 
 cimport cython
-from cluster.versions.context import EMPTY, BadContext, parse_context, trim
+from cluster.versions.context import EMPTY, trim
 from cluster.versions.count cimport adds_up, count_after, is_joined
 from cluster.versions.context cimport context_bytes, join, put_context, take_context, with_pair
 from cluster.errors import StoreError
@@ -62,11 +62,6 @@ from cluster.versions.sibling cimport (
 from cluster.versions.successor cimport succeeds
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
-
-__all__ = [
-    "EMPTY", "BadContext", "DamagedState", "State", "TooManySiblings", "annotate",
-    "blind", "count_on", "decode", "digest", "encode", "from_record", "live",
-    "merge", "overruled", "parse_context", "prune", "put", "to_record", "winner", "winner_row"]
 
 cdef enum:
     SIBLINGS_MAX = 100
@@ -98,19 +93,6 @@ cdef class State:
 
     cpdef bint covers(self, uint64_t hlc, uint64_t actor) noexcept:
         return self.seen.covers(hlc, actor)
-
-    @property
-    def horizon_hlc(self):
-        return self.seen.horizon.hlc
-
-    @property
-    def horizon_actor(self):
-        return self.seen.horizon.actor
-
-    @property
-    def clock(self):
-        """((actor, hlc), ...), ascending by actor."""
-        return self.seen.clock
 
     def __eq__(self, other):
         if not isinstance(other, State):

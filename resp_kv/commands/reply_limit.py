@@ -15,7 +15,6 @@ from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
 
 from resp_kv.errors import CommandError
-from resp_kv.resp.sizes import is_short as is_short
 from resp_kv.resp.sizes import reply_bytes
 
 Value = TypeVar("Value")

@@ -72,7 +72,7 @@ cdef object NEEDS_WORDS, STARTED, WAIT     # the imports fill them, so that no c
 from resp_kv.commands.full_disk import has_room_for, may_add
 from resp_kv.commands.permission import check
 from resp_kv.commands.read_port import READ_ONLY, as_read_only
-from resp_kv.commands.reply_limit import check_reply, is_short
+from resp_kv.commands.reply_limit import check_reply
 from resp_kv.commands.routes import BETWEEN_WRITES
 from resp_kv.commands.scripts.debugger import note_debug_mode, refuse_debugged
 from resp_kv.commands.scripts.pausing import busy_error, is_paused_as_write
@@ -81,6 +81,7 @@ from resp_kv.routing.pipeline.reply_queue import NEEDS_WORDS, STARTED, WAIT
 from resp_kv.dispatch.resolving import (
     EXPECTED_ERRORS, ONLY_LISTENING, RUN_AT_ONCE, WHILE_LISTENING, aborted, call, resolve)
 from resp_kv.dispatch.session import Barrier
+from resp_kv.resp.sizes import is_short
 from resp_kv.resp.values import BLOCKED, NO_REPLY, QUEUED
 
 log = logging.getLogger("resp_kv.dispatch.connection")

@@ -1,4 +1,3 @@
-ELEMENT_BYTES: int
 SHORT_BYTES: int
 
 def is_short(value: object) -> bool: ...

@@ -11,7 +11,6 @@ from resp_kv.resp.values import Encoded, MapOf, SetOf, Simple, Verbatim
 cdef enum:
     OVERHEAD = 16                  # stands for the type mark, the length or number, and the line ends
 
-ELEMENT_BYTES = OVERHEAD
 SHORT_BYTES = 1 << 20              # the least max-reply-bytes: no reply up to this size needs a check
 
 
@@ -21,7 +20,7 @@ def is_short(value):
 
 
 cpdef Py_ssize_t reply_bytes(value, Py_ssize_t bytes_max) except -1:
-    """Return the length of all strings in `value` plus ELEMENT_BYTES for each element.
+    """Return the length of all strings in `value` plus OVERHEAD for each element.
 
     Once the sum is over `bytes_max`, the rest of the value is left out of it."""
     cdef Py_ssize_t total = OVERHEAD

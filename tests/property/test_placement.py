@@ -13,7 +13,8 @@ from itertools import combinations
 
 import pytest
 
-from cluster.placement.claim import Member, claim
+from cluster.placement.claim import claim
+from cluster.placement.placement import Member
 from cluster.placement.shares import capped_shares, replica_shares
 from cluster.placement.spread import Spread
 from tests.sizes import long

@@ -17,7 +17,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from cluster.versions.context import BadContext, Context, join
+from cluster.versions.context import BadContext, Context, join, parse_context
 from cluster.versions.invariants import check
 from cluster.versions.state import (
     EMPTY,
@@ -30,7 +30,6 @@ from cluster.versions.state import (
     encode,
     from_record,
     merge,
-    parse_context,
     prune,
     put,
     to_record,

@@ -9,8 +9,9 @@ written to in docs/troubleshoot.md.
 
 from cluster.placement.member import GONE
 from cluster.storage.ahead import Ahead
+from cluster.versions.hlc import wall_ms
 from cluster.versions.unix_time import unix_moment
-from resp_kv.commands.cluster.servers import lines, time_of
+from resp_kv.commands.cluster.servers import lines
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import OK
@@ -59,8 +60,8 @@ def shown(client, own, newest_hlc, records_ahead):
         "time-ms": unix_moment(own, own.now_ms), "agreed": "yes" if own.agreed else "no",
         "correction-ms": 0 if keeper is None else -cluster.cluster_node.clock_jumps.astray_ms,
         "max-clock-drift": own.drift_ms_max,
-        "stamped-ahead-ms": max(0, time_of(own.last) - own.now_ms),
-        "stored-ahead-ms": max(0, time_of(newest_hlc) - own.now_ms) if records_ahead else 0,
+        "stamped-ahead-ms": max(0, wall_ms(own.last) - own.now_ms),
+        "stored-ahead-ms": max(0, wall_ms(newest_hlc) - own.now_ms) if records_ahead else 0,
         "records-ahead": records_ahead,
         "members": {} if keeper is None else members(client, keeper, own.now_ms),
     }

@@ -16,8 +16,9 @@ from cluster.placement.databases import is_whole
 from cluster.placement.keys import stored_key
 from cluster.placement.member import GONE
 from cluster.placement.partitions import slots_of
+from cluster.versions.hlc import wall_ms
 from cluster.versions.state import merge, winner
-from resp_kv.commands.cluster.servers import address_of, dot_words, lines, time_of
+from resp_kv.commands.cluster.servers import address_of, dot_words, lines
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import SyntaxFault
 
@@ -90,7 +91,7 @@ def where(client, args):
         "coordinator": coordinator_of(client, stored, members),
         "replicas": [described(members[copy.member]) | version_of(client, copy, no_delete_hlc)
                      for copy in copies],
-    } | ({"flushed": time_of(flush_hlc)} if flush_hlc else {})
+    } | ({"flushed": wall_ms(flush_hlc)} if flush_hlc else {})
 
 
 def last_flush_hlc(client):
@@ -134,7 +135,7 @@ def version_of(client, copy, no_delete_hlc):
         return {"answered": "yes", "siblings": 0}
     is_deleted = newest.tombstone and (copy.state.head is not None or newest.lane or not newest.is_marker)
     return {"answered": "yes", "siblings": len(copy.state.siblings),
-            "dot": dot_words(client, newest.hlc, newest.actor), "time": time_of(newest.hlc),
+            "dot": dot_words(client, newest.hlc, newest.actor), "time": wall_ms(newest.hlc),
             "deleted": "yes" if is_deleted else "no",
             "expired": "no" if is_deleted or newest.live(client.node.now_ms) else "yes"}
 
@@ -153,7 +154,7 @@ def nodes(client, args):
         "weight": float(line.weight), "myself": "yes" if line.is_myself else "no",
         "connected": "yes" if line.is_connected else "no",
         "heartbeat": row.heartbeat, "age-ms": row.age_ms, "generation": row.generation,
-        "suspected-by": list(row.suspected_by), "clock-ms": time_of(row.max_hlc),
+        "suspected-by": list(row.suspected_by), "clock-ms": wall_ms(row.max_hlc),
         "epoch": row.epoch, "tls-port": line.tls_port,
         "round-trip-ms": -1 if row.round_trip_ms is None else row.round_trip_ms,
     } for line, row in zip(cluster.lines(), cluster.membership.members_table(), strict=True)

@@ -13,7 +13,8 @@ Both start the work and answer at once; it goes on by itself and never has to be
 from functools import partial
 
 from cluster.placement.partitions import slots_of
-from resp_kv.commands.cluster.servers import lines, time_of
+from cluster.versions.hlc import wall_ms
+from resp_kv.commands.cluster.servers import lines
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError
@@ -91,9 +92,9 @@ def described(client, part, ids, count):
         "partition": part.partition, "slots": [first, last],
         "replicas": [ids[member] for member in part.plan.replicas],
         "state": part.state,
-        "verified-ms": time_of(part.verified_hlc),
+        "verified-ms": wall_ms(part.verified_hlc),
         "verified-age-ms": age_of(client, part.verified_hlc),
-        "purged-below-ms": time_of(part.line_hlc),
+        "purged-below-ms": wall_ms(part.line_hlc),
         "differing-leaves": part.differing, "unread-leaves": part.tree.dirty_leaves(),
         "reason": str(part.error or ""),
     }
@@ -101,4 +102,4 @@ def described(client, part, ids, count):
 
 def age_of(client, hlc):
     """Milliseconds; -1: never."""
-    return max(0, client.node.now_ms - time_of(hlc)) if hlc else -1
+    return max(0, client.node.now_ms - wall_ms(hlc)) if hlc else -1

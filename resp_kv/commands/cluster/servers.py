@@ -4,7 +4,6 @@ A version names its writer by an actor (cluster/versions/state.pyx): 32 bits of 
 generation, which is new at every start. As text that is `8 hex digits.generation`, e.g. 1f0c9a3e.7.
 """
 
-from cluster.versions.hlc import wall_ms
 from cluster.versions.writers import names_of
 from resp_kv.commands.cluster.cluster import lone_line
 from resp_kv.errors import CommandError
@@ -13,11 +12,6 @@ from resp_kv.errors import CommandError
 def dot_words(client, hlc, actor):
     """[version, server]: the two halves of a dot."""
     return [hlc, f"{server_of(client, actor)[:8]}.{(actor & 0xFFFFFFFF) >> 1}"]
-
-
-def time_of(hlc):
-    """Milliseconds since 1970."""
-    return wall_ms(hlc)
 
 
 def server_of(client, actor):

@@ -17,7 +17,7 @@ from resp_kv.resp.numbers cimport parse_integer
 from typing import NamedTuple
 
 from cluster.quorum import levels
-from cluster.versions.state import BadContext, parse_context
+from cluster.versions.context import BadContext, parse_context
 from resp_kv.errors import CommandError, SyntaxFault
 
 cdef enum:

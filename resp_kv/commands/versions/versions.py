@@ -18,10 +18,11 @@ siblings written through one server they cannot show it (no vector clock can), t
 from functools import partial, reduce
 
 from cluster.placement.keys import stored_key
+from cluster.versions.hlc import wall_ms
 from cluster.versions.state import merge
 from cluster.versions.told import clock_of
 from cluster.versions.unix_time import unix_deadline
-from resp_kv.commands.cluster.servers import dot_words, line_of, server_of, time_of
+from resp_kv.commands.cluster.servers import dot_words, line_of, server_of
 from resp_kv.commands.strings.strings import expiration
 from resp_kv.commands.table import arg, command
 from resp_kv.commands.versions import version_bodies
@@ -96,7 +97,7 @@ def described(client, state, sibling, copies):
 
 def named(client, version):
     """Which write it is, of a sibling or a loser in the journal."""
-    return {"dot": dot_words(client, version.hlc, version.actor), "time": time_of(version.hlc),
+    return {"dot": dot_words(client, version.hlc, version.actor), "time": wall_ms(version.hlc),
             "server": server_of(client, version.actor)}
 
 

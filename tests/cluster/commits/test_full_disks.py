@@ -179,7 +179,7 @@ def test_a_replica_that_learns_of_its_loss_stops_reading_although_it_cannot_stor
     repairer = nodes[2].whole.repairer
     monkeypatch.setattr(repairer.marks, "keep", refuse)
     repairer.meet_line(repairer.parts[0], nodes[2].clock.now_ms << 16)
-    assert not repairer.ready(0) and repairer.parts[0].asked
+    assert repairer.replica.is_refilling(0) and repairer.parts[0].asked
 
 
 def test_a_keeper_with_a_full_disk_hands_over_all_its_hints(tmp_path):

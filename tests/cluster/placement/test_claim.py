@@ -2,7 +2,8 @@
 
 import pytest
 
-from cluster.placement.claim import Member, claim
+from cluster.placement.claim import claim
+from cluster.placement.placement import Member
 from cluster.placement.shares import replica_shares
 from cluster.placement.spread import Spread
 

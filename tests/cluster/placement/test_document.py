@@ -58,11 +58,11 @@ def test_members_are_sorted_and_name_the_cluster():
 
 
 def test_a_member_is_found_by_ip_or_host_name():
-    document = found([member_of(0, hostname="one.example"), member_of(1)], 8, 2, place_in_turn)
-    assert document.at(("one.example", 17000)) == document.at(("10.0.0.0", 17000)) == 0
-    assert document.at(("10.0.0.1", 17000)) == 1
-    assert document.at(("10.0.0.1", 17001)) is None
-    assert document.at(("", 17000)) is None
+    member = member_of(0, hostname="one.example")
+    assert member.is_at(("one.example", 17000)) and member.is_at(("10.0.0.0", 17000))
+    assert not member.is_at(("10.0.0.1", 17000))
+    assert not member.is_at(("10.0.0.0", 17001))
+    assert not member_of(1).is_at(("", 17000))
 
 
 @pytest.mark.parametrize("replication", [3, {"dc1": 3}])
@@ -92,7 +92,6 @@ def test_who_is_gone_leaves_a_number_and_no_more():
     document = from_json(changed(members=members, assignments=rows, voters=[[1, ""]]))
     assert document.present == (1, 2, 3, 4)
     assert list(document.indices) == [member.node_id for member in document.members[1:]]
-    assert document.at((document.members[0].ip, 17000)) is None
     assert document.fallbacks(0) == (4,)
 
 

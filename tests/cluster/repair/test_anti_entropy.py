@@ -359,10 +359,10 @@ def test_a_wiped_disk_is_refilled(make):
     cluster.store([0, 2], b"meanwhile", b"1")
     cluster.start(1, wiped=True)
     repairer = cluster.nodes[1].repairer
-    assert not any(repairer.ready(partition) for partition in range(cluster.partitions))
+    assert all(repairer.replica.is_refilling(partition) for partition in range(cluster.partitions))
     cluster.store([0, 1, 2], b"as it comes back", b"1")
     cluster.run_until(lambda: not repairer.progress()["partitions_refilling"])
-    assert all(repairer.ready(partition) for partition in range(cluster.partitions))
+    assert not any(repairer.replica.is_refilling(partition) for partition in range(cluster.partitions))
     cluster.repair()
     assert_equal(cluster)
 

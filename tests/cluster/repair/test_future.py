@@ -116,7 +116,7 @@ def test_a_node_that_gave_up_a_proof_takes_itself_for_no_old_backup(cluster):
         cluster.stop(number)
         cluster.start(number)
         cluster.run_for(1000)
-        assert all(node.repairer.ready(1) for node in cluster.nodes)
+        assert not any(node.repairer.replica.is_refilling(1) for node in cluster.nodes)
 
 
 def test_a_hint_from_the_future_stays_and_holds_up_no_other(tmp_path):

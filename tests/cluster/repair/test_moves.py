@@ -206,8 +206,8 @@ def test_an_older_topology_that_holds_again_finds_its_data(make, ms):
     cluster.decide(lambda document: replace(older, epoch=document.epoch + 1000))
     for _ in range(200):
         cluster.run_for(1000)
-        assert len(cluster.held_by(0, 0)) == 50 or not cluster.nodes[0].repairer.ready(0)
-    assert cluster.nodes[0].repairer.ready(0)
+        assert len(cluster.held_by(0, 0)) == 50 or cluster.nodes[0].repairer.replica.is_refilling(0)
+    assert not cluster.nodes[0].repairer.replica.is_refilling(0)
 
 
 def test_what_only_the_leaving_one_was_told_goes_along(make):

@@ -162,4 +162,4 @@ def test_a_restored_node_asks_again_when_it_has_the_newer_topology(nodes: Faulty
     nodes.wait_ms(STEP_MS)
     nodes[2].whole.use_document(new)
     nodes.wait_ms(300)
-    assert not nodes[2].whole.repairer.ready(0)
+    assert nodes[2].whole.repairer.replica.is_refilling(0)

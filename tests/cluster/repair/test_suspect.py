@@ -28,7 +28,7 @@ def fill_disk(node):
 def make_suspect(node):
     node.whole.suspect_start.is_pending = True
     node.whole.suspect_start.begin()
-    assert not node.repairer.ready(0)
+    assert node.repairer.replica.is_refilling(0)
 
 
 def test_it_does_not_wait_for_room_at_another_replica(cluster):
@@ -36,7 +36,7 @@ def test_it_does_not_wait_for_room_at_another_replica(cluster):
     cluster.store([2], b"known only to the full one", b"2")
     fill_disk(cluster.nodes[2])
     make_suspect(cluster.nodes[0])
-    cluster.run_until(lambda: cluster.nodes[0].repairer.ready(0), 60_000)
+    cluster.run_until(lambda: not cluster.nodes[0].repairer.replica.is_refilling(0), 60_000)
     assert len(cluster.contents(0)) == 2
     cluster.run_for(30_000)
     assert [node.repairer.parts[0].verified_hlc for node in cluster.nodes] == [0] * 3
@@ -47,7 +47,7 @@ def test_it_waits_until_its_own_disk_takes_what_it_lacks(cluster):
     make_suspect(cluster.nodes[0])
     fill_disk(cluster.nodes[0])
     cluster.run_for(30_000)
-    assert not cluster.nodes[0].repairer.ready(0)
+    assert cluster.nodes[0].repairer.replica.is_refilling(0)
     cluster.nodes[0].store.is_full = False
-    cluster.run_until(lambda: cluster.nodes[0].repairer.ready(0), 60_000)
+    cluster.run_until(lambda: not cluster.nodes[0].repairer.replica.is_refilling(0), 60_000)
     assert len(cluster.contents(0)) == 1

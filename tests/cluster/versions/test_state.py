@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.errors import StoreError
-from cluster.versions.context import BadContext, Context, join, trim
+from cluster.versions.context import BadContext, Context, join, parse_context, trim
 from cluster.versions.invariants import check
 from cluster.versions.sibling import Sibling
 from cluster.versions.state import (
@@ -19,7 +19,6 @@ from cluster.versions.state import (
     from_record,
     live,
     merge,
-    parse_context,
     prune,
     put,
     to_record,
@@ -301,7 +300,7 @@ def test_ten_thousand_writers_leave_ten_entries():
     state = State()
     for number in range(1, 10_001):
         state = prune(put(state, state.seen, number, number << 32 | 1, b"v"), 10)
-    assert len(state.clock) == 10 and len(encode(state)) == 24 + 9 * 16
+    assert len(state.seen.clock) == 10 and len(encode(state)) == 24 + 9 * 16
     check(state)
 
 
@@ -475,6 +474,5 @@ def test_states_compare_by_content_and_show_it(forked):
     assert again == forked and hash(again) == hash(forked) and again is not forked
     assert forked != State() and forked != 1 and forked.seen != 1 and forked.siblings[0] != 1
     assert eval(repr(forked)) == forked
-    assert (forked.horizon_hlc, forked.horizon_actor) == (10, BX)
     assert (forked.seen.horizon_hlc, forked.seen.horizon_actor) == (10, BX)
     assert len({*forked.siblings, *again.siblings}) == 2

@@ -26,7 +26,7 @@ def test_the_next_replica_runs_them(
     lose_rounds(nodes)
     nodes.restart(emptied, wipe=True)
     nodes.wait_ms(1000)
-    assert not nodes[emptied].whole.repairer.ready(0)
+    assert nodes[emptied].whole.repairer.replica.is_refilling(0)
     assert [nodes.ask(number, "KV.CONSISTENCY READ ONE WRITE ONE", command) for number in range(3)] == replies
     prove(nodes)
     assert read_everywhere(nodes, reading) == [expected] * 3

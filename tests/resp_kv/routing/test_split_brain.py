@@ -120,7 +120,7 @@ def test_no_command_fails_while_a_node_with_an_empty_disk_is_refilled(nodes, emp
     nodes.split({0, 1, 2} - {emptied})
     nodes.restart(emptied, wipe=True)
     nodes.heal()
-    assert not nodes[emptied].whole.repairer.ready(0)
+    assert nodes[emptied].whole.repairer.replica.is_refilling(0)
     for count in range(2, 30):
         assert [nodes.ask(healthy, command) for command in commands] == [count] * 3
         assert nodes.ask(healthy, f"HSET h f{count} 1") == 1

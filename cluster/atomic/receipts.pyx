@@ -18,6 +18,7 @@ A lane has one receipt in each partition, which the next command of that lane re
 Sources: Ongaro, "Consensus: Bridging Theory and Practice", 2014, section 6.3.
 """
 
+from cluster.collections.big_endian cimport number_at, put_big_endian
 from cluster.placement.keys cimport PREFIX_BYTES, RECEIPT_NAME_BYTES, RECEIPTS
 from cluster.requests.remote cimport LANE_BITS
 from cluster.storage.store cimport FOUND, PENDING
@@ -36,10 +37,10 @@ CANCELLED, REPLIED, REPLY_DROPPED = b"c", b"r", b"d"
 
 cpdef bytes receipt_key(int slot, int origin, uint64_t session, uint64_t number):
     """Return the stored key of a ticket's receipt in the partition that begins with `slot`."""
-    cdef uint8_t[PREFIX_BYTES + RECEIPT_NAME_BYTES] key
+    cdef char[PREFIX_BYTES + RECEIPT_NAME_BYTES] key
     cdef uint64_t lane = number & (1 << LANE_BITS) - 1
     put_big_endian(key, slot, 2)
-    key[2], key[3] = <uint8_t>lane, RECEIPTS
+    key[2], key[3] = <char>lane, <char>RECEIPTS
     put_big_endian(&key[4], RECEIPT_NAME_BYTES, 2)
     put_big_endian(&key[PREFIX_BYTES], origin, 2)
     put_big_endian(&key[PREFIX_BYTES + 2], session, 8)
@@ -50,13 +51,10 @@ cpdef bytes receipt_key(int slot, int origin, uint64_t session, uint64_t number)
 cdef uint64_t number_in(View view, bytes key) except? 0:
     """Return the number of the last attempt that has a receipt under a key, or 0. Raises NeedsDisk."""
     cdef Row row
-    cdef uint64_t number = 0
-    cdef int i, answer = view.find(key, &row)
+    cdef int answer = view.find(key, &row)
     if answer == PENDING:
         raise NeedsDisk
-    for i in range(min(row.value_bytes, <int>NUMBER_BYTES) if answer == FOUND else 0):
-        number = number << 8 | <uint8_t>row.value[i]
-    return number
+    return number_at(row.value, min(row.value_bytes, <int>NUMBER_BYTES)) if answer == FOUND else 0
 
 
 cdef int write_receipt(View view, bytes key, uint64_t number, bytes reply) except -1:
@@ -76,7 +74,7 @@ def settle(View view, bytes key, uint64_t number):
 
 
 cdef int write(View view, bytes key, uint64_t number, bytes outcome) except -1:
-    cdef uint8_t[NUMBER_BYTES] text
+    cdef char[NUMBER_BYTES] text
     cdef Version receipt = Version.__new__(Version)
     put_big_endian(text, number, NUMBER_BYTES)
     receipt.key, receipt.value = key, (<char*>text)[:NUMBER_BYTES] + outcome
@@ -84,9 +82,3 @@ cdef int write(View view, bytes key, uint64_t number, bytes outcome) except -1:
     receipt.expiry.word = view.clock.now_ms + RECEIPT_MS
     view.overlay.written[key] = receipt
     return 0
-
-
-cdef inline void put_big_endian(uint8_t* at, uint64_t number, int size) noexcept:
-    cdef int i
-    for i in range(size):
-        at[i] = <uint8_t>(number >> 8 * (size - 1 - i))

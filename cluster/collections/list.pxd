@@ -3,7 +3,6 @@ from cluster.collections.tree cimport Tree
 from libc.stdint cimport uint64_t
 
 
-cdef uint64_t number_in(const char* text) noexcept
 cdef bytes end_position(bint left, uint64_t hlc, uint64_t actor)
 
 

@@ -8,6 +8,7 @@ shortest text that lies between its neighbours, and behind it a position as abov
     `stamp`   gives (timestamp, actor), another one each time
 """
 
+from cluster.collections.big_endian cimport number_at, put_big_endian
 from cluster.collections.tree cimport Item, Place, item_at, reach, step, step_back
 from cluster.versions.value_types import LIST
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -21,21 +22,9 @@ cdef enum:
 MIDDLE = 1 << 63
 
 
-cdef uint64_t number_in(const char* text) noexcept:
-    """Eight bytes, the first the most significant."""
-    cdef uint64_t number = 0
-    cdef int i
-    for i in range(8):
-        number = number << 8 | <unsigned char>text[i]
-    return number
-
-
 cdef bytes position_of(uint64_t place, uint64_t actor):
     cdef char[POSITION_BYTES] text
-    cdef int i
-    for i in range(8):
-        text[i] = <char>(place >> (56 - 8 * i))
-        text[8 + i] = <char>(actor >> (56 - 8 * i))
+    put_big_endian(put_big_endian(text, place, 8), actor, 8)
     return PyBytes_FromStringAndSize(text, POSITION_BYTES)
 
 
@@ -68,7 +57,7 @@ cdef class List(Collection):
         for position, value in items:
             if PyBytes_GET_SIZE(position) < POSITION_BYTES:
                 raise ValueError("a position has at least sixteen bytes")
-            self.tree.put(number_in(PyBytes_AS_STRING(position)), position, value)
+            self.tree.put(number_at(PyBytes_AS_STRING(position), 8), position, value)
 
     def attach(self, list trees):
         self.tree = trees[0]
@@ -77,12 +66,12 @@ cdef class List(Collection):
         return self.tree.size
 
     cdef int store(self, bytes position, bytes value) except -1:
-        self.tree.put(number_in(PyBytes_AS_STRING(position)), position, value)
+        self.tree.put(number_at(PyBytes_AS_STRING(position), 8), position, value)
         self.changed[position] = value
         return 0
 
     cdef int discard(self, bytes position) except -1:
-        self.tree.remove(number_in(PyBytes_AS_STRING(position)), position)
+        self.tree.remove(number_at(PyBytes_AS_STRING(position), 8), position)
         self.changed[position] = None
         return 0
 

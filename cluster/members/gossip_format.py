@@ -113,13 +113,8 @@ class Reader:
         self.at += layout.size
         return fields
 
-    def take_many(self, layout, count):
-        end = self.at + layout.size * count
-        if end > len(self.payload):
-            raise BadGossip("a gossip message ends too early")
-        part = self.payload[self.at:end]
-        self.at = end
-        return layout.iter_unpack(part)
+    def take_bytes(self, count):
+        return self.take(struct.Struct(f"{count}s"))[0]
 
     def column(self, count):
         least, width = self.take(COLUMN)
@@ -133,13 +128,7 @@ class Reader:
         return [least + number for number in numbers]
 
     def text(self):
-        if self.at >= len(self.payload):
-            raise BadGossip("a gossip message ends too early")
-        end = self.at + 1 + self.payload[self.at]
-        part = self.payload[self.at + 1:end]
-        if end > len(self.payload):
-            raise BadGossip("a gossip message ends too early")
-        self.at = end
+        part = self.take_bytes(self.take_bytes(1)[0])
         try:
             return part.decode()
         except UnicodeDecodeError:
@@ -247,7 +236,7 @@ def decode_content(reader, node_ids):
     place = reader.place(node_ids[mark.member])
     epoch, max_hlc = reader.take(ROW)
     count, = reader.take(U16)
-    suspects = tuple(reader.take_many(SUSPECT, count))
+    suspects = tuple(SUSPECT.iter_unpack(reader.take_bytes(SUSPECT.size * count)))
     if count > SUSPECTS_MAX or any(suspect[0] >= len(node_ids) for suspect in suspects):
         raise BadGossip("a gossip message suspects members that do not exist")
     return Content(mark, place, epoch, max_hlc, suspects)

@@ -38,7 +38,7 @@ from mmh3 import hash64
 from cluster.placement.balance import Shelves
 from cluster.placement.partitions import PARTITIONS_DEFAULT, check_partitions
 from cluster.placement.placement import Placement
-from cluster.placement.ring import VNODES_DEFAULT, Ring, partition_point
+from cluster.placement.ring import Ring, partition_point
 from cluster.placement.shares import (
     Band,
     capped_shares,
@@ -52,7 +52,7 @@ from cluster.placement.spread import Spread
 
 
 def claim(members, partitions=PARTITIONS_DEFAULT, replication=3, previous=None, *,
-          distinct_servers=True, vnodes=VNODES_DEFAULT):
+          distinct_servers=True):
     """The Placement of `partitions` partitions on `members` (any iterable of Member, in any order).
 
     replication       the number of replicas N, spread over data centres as evenly as possible; or
@@ -64,14 +64,14 @@ def claim(members, partitions=PARTITIONS_DEFAULT, replication=3, previous=None, 
     members = tuple(sorted(members))
     check(members, partitions, replication, previous)
     spread = Spread(members, replication, distinct_servers)
-    draft = Draft(members, spread, Ring(members, vnodes), partitions)
+    draft = Draft(members, spread, Ring(members), partitions)
     draft.keep(previous)
     draft.set_goals()
     draft.fill()
     draft.settle_replicas()
     draft.set_first_goals()
     draft.settle_firsts()
-    return Placement(members, draft.preference_lists(), vnodes)
+    return Placement(members, tuple(draft.preference_lists()))
 
 
 def check(members, partitions, replication, previous):

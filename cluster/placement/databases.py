@@ -9,6 +9,8 @@ with its first document, and a cluster never changes them: another placement wou
 Only a single node that founds a cluster writes its keys again, to make a spread database whole.
 """
 
+from collections.abc import Iterable
+
 from cluster.placement.errors import DocumentError, need
 from cluster.placement.keys import WHOLE, run_of
 from cluster.placement.partitions import partition_of
@@ -55,10 +57,15 @@ def check_databases(numbers, partitions):
 
 def shown(logical):
     """Numbers as the directive has them: 1-3 7"""
-    runs = []
-    for number in logical:
+    return " ".join([f"{first}-{last}" if first < last else f"{first}" for first, last in runs_of(logical)])
+
+
+def runs_of(numbers: Iterable[int]) -> list[list[int]]:
+    """Return [first, last] for each series of consecutive numbers."""
+    runs: list[list[int]] = []
+    for number in numbers:
         if runs and runs[-1][1] == number - 1:
             runs[-1][1] = number
         else:
             runs.append([number, number])
-    return " ".join([f"{first}-{last}" if first < last else f"{first}" for first, last in runs])
+    return runs

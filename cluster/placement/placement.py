@@ -3,9 +3,8 @@
 A Placement is plain data; its replicas stand in the topology document.
 """
 
+from collections.abc import Sequence
 from typing import NamedTuple
-
-from cluster.placement.ring import VNODES_DEFAULT
 
 
 class Member(NamedTuple):
@@ -21,25 +20,14 @@ class Member(NamedTuple):
     """How much it should hold in comparison with others; above 0."""
 
 
-class Placement:
-    """The replicas of every partition. Immutable.
+class Placement(NamedTuple):
+    """The replicas of every partition.
 
     members   tuple of Member, sorted by name; everywhere else a member is its index in here
     replicas  replicas[p] = tuple of members in order of preference, [0] = preferred coordinator"""
 
-    __slots__ = ("members", "replicas", "vnodes")
-
-    def __init__(self, members, replicas, vnodes=VNODES_DEFAULT):
-        self.members, self.replicas, self.vnodes = tuple(members), tuple(replicas), vnodes
-
-    def __eq__(self, other):
-        if not isinstance(other, Placement):
-            return NotImplemented
-        return (self.members, self.replicas, self.vnodes) == (
-            other.members, other.replicas, other.vnodes)
-
-    def __hash__(self):
-        return hash((self.members, self.replicas, self.vnodes))
+    members: tuple[Member, ...]
+    replicas: Sequence[Sequence[int]]
 
     def loads(self):
         """How many replicas each member holds."""

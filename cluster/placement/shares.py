@@ -37,11 +37,7 @@ def replica_shares(spread, weights):
     def amount(group, rate):
         if group < len(weights):
             return (rate * weights[group], weights[group]) if rate * weights[group] < 1 else (1, 0)
-        total = slope = 0
-        for child in spread.children[group]:
-            one, rise = amount(child, rate)
-            total += one
-            slope += rise
+        total, slope = add(amount(child, rate) for child in spread.children[group])
         if total <= spread.least[group]:
             return spread.least[group], 0
         return (total, slope) if total < spread.most[group] else (spread.most[group], 0)

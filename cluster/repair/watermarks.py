@@ -112,10 +112,6 @@ class Watermarks:
             self.write(partition, verified, line_hlc, refilling)
         return lost
 
-    def lose(self, partition):
-        """The data of this partition is gone: so it is from now on, even if the store does not take it."""
-        self.become(partition, (0, self.line(partition), True, self.tenure(partition)))
-
     def suspect(self, partition):
         """The latest writes of this partition may be gone. What was proved before them still holds."""
         self.become(partition, (self.verified(partition), self.line(partition), SUSPECT,
@@ -146,8 +142,8 @@ class Watermarks:
         tombstone hides may still come."""
         return min(map(self.purge_lines.__getitem__, partitions), default=None)
 
-    def write(self, partition, verified_hlc, line_hlc, refilling):
-        row = verified_hlc, line_hlc, refilling, self.tenure(partition)
+    def write(self, partition, verified_hlc, line_hlc, refilling, tenure=None):
+        row = verified_hlc, line_hlc, refilling, self.tenure(partition) if tenure is None else tenure
         if self.rows.get(partition) != row:
             self.keep(partition, row)
             self.set(partition, *row)

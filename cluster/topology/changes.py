@@ -278,7 +278,7 @@ def claimed(document, rows=None, **fields):
     members = following.counted_members
     try:
         placed = claim([members[number].holder for number in staying], following.partitions,
-                       following.replication, Placement([member.holder for member in members], rows),
+                       following.replication, Placement(tuple(member.holder for member in members), rows),
                        distinct_servers=following.distinct_servers)
     except ValueError as error:
         raise Refused(f"the members cannot hold the data: {error}") from None

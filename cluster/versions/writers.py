@@ -4,7 +4,7 @@ A collection notes only the last add of each name, and a delete or a rewrite cov
 (head.pyx). So whoever adds under a name must have seen all its earlier adds. But an entry of one log may be
 undecided, or completed by another leader, while its node goes on in another log or without one. A node
 therefore inverts one bit of its name in the log of its data centre, and another for the collections that it
-writes without a log. Release 0.4 takes these names for nodes that have left.
+writes without a log.
 """
 
 LOCAL_NAME_BIT = 1 << 62       # of an actor

@@ -58,7 +58,7 @@ def repeat_draws(client, count):
 
 
 def draw_count(text):
-    """The count of SRANDMEMBER, HRANDFIELD and ZRANDMEMBER."""
+    """The count of SRANDMEMBER, HRANDFIELD and ZRANDMEMBER, or the rank of LPOS."""
     count = parsing.integer(text)
     if count == parsing.INT64_MIN:
         raise CommandError("ERR value is out of range, value must between "

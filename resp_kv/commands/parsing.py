@@ -64,8 +64,9 @@ def clamped_range(start, end, length):
     return (start, end) if start <= end else None
 
 
-def deadline(client, text, *, seconds, absolute, name):
-    """The deadline in ms that EX, PX, EXAT, PXAT, SETEX or PSETEX mean; it must be positive."""
+def deadline(client, option, text, name):
+    """The deadline in ms that a word of DEADLINES and its number mean; it must be positive."""
+    seconds, absolute = DEADLINES[option]
     number = integer(text)
     if number <= 0 or (seconds and number > INT64_MAX // 1000):
         raise invalid_expire_time(name)
@@ -75,15 +76,6 @@ def deadline(client, text, *, seconds, absolute, name):
     if when_ms > INT64_MAX:
         raise invalid_expire_time(name)
     return stored_deadline(client.node.clock, when_ms)
-
-
-def chosen_deadline(client, expire, name):
-    """The deadline in ms that an option means: `expire` is (a word of DEADLINES, its number); None: 0."""
-    if expire is None:
-        return 0
-    token, text = expire
-    seconds, absolute = DEADLINES[token]
-    return deadline(client, text, seconds=seconds, absolute=absolute, name=name)
 
 
 def invalid_expire_time(name):

@@ -7,6 +7,8 @@ they are instead of clearing them, because others (the rates, the expiry pacing)
 A rate is the mean over a ring of samples, one a tick: 16 samples at 10 Hz look back 1.6 seconds.
 """
 
+from collections import deque
+
 from resp_kv.printable import printable
 
 RATE_SAMPLES = 16
@@ -21,14 +23,12 @@ class Rate:
     """Growth per second of a counter that is sampled now and then."""
 
     def __init__(self):
-        self.samples = [0.0] * RATE_SAMPLES
-        self.at = 0
+        self.samples = deque(maxlen=RATE_SAMPLES)
         self.value = self.time_ms = None
 
     def sample(self, value, now_ms):
         if self.time_ms is not None and now_ms > self.time_ms:
-            self.samples[self.at] = (value - self.value) * 1000 / (now_ms - self.time_ms)
-            self.at = (self.at + 1) % RATE_SAMPLES
+            self.samples.append((value - self.value) * 1000 / (now_ms - self.time_ms))
         self.value, self.time_ms = value, now_ms
 
     @property

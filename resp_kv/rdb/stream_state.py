@@ -6,6 +6,7 @@ are kept in a temporary SQLite database, which moves to disk when it outgrows it
 
 import sqlite3
 import weakref
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from operator import itemgetter
 from typing import Any, NamedTuple
@@ -89,10 +90,7 @@ class PendingEntries:
         if self.database is not None:
             query = "SELECT consumer, count(*) FROM pending WHERE number = ? GROUP BY consumer"
             return dict(self.database.execute(query, [group.number]))
-        counts: dict[bytes, int] = {}
-        for _, consumer, _, _ in self.held.get(group.number, {}).values():
-            counts[consumer] = counts.get(consumer, 0) + 1
-        return counts
+        return Counter(consumer for _, consumer, _, _ in self.held.get(group.number, {}).values())
 
     def ids(self) -> Iterator[bytes]:
         """Yield each id that is pending in any group once, in order."""

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
+from cluster.placement.databases import runs_of
 from cluster.placement.keys import SLOTS
 from resp_kv.commands.hot_keys.counter import attach, detach
 from resp_kv.commands.hot_keys.findings import Findings, entries_of
@@ -77,7 +78,7 @@ class Run:
             end - start for start, end in zip(self.began, self.ended or self.clocks(), strict=True))
         yield "tracking-active", int(self.is_active)
         yield "sample-ratio", self.options.ratio
-        yield "selected-slots", ranges_of(self.options.slots)
+        yield "selected-slots", runs_of(sorted(self.options.slots))
         for metric, form in (CPU, "{}-us"), (NET, "net-bytes-{}"):
             everything, selected, sampled = (in_units(total, metric) for total in self.tally.totals(metric))
             if self.options.slots and self.options.ratio > 1:
@@ -97,14 +98,3 @@ class Run:
 def in_units(amount: float, metric: int) -> int:
     """Return bytes as they are, and nanoseconds as microseconds, rounded up."""
     return int((amount + 999) // 1000 if metric == CPU else amount)
-
-
-def ranges_of(slots: list[int]) -> list[list[int]]:
-    """Return [first, last] for each series of consecutive slots."""
-    ranges: list[list[int]] = []
-    for slot in sorted(slots):
-        if ranges and ranges[-1][1] == slot - 1:
-            ranges[-1][1] = slot
-        else:
-            ranges.append([slot, slot])
-    return ranges

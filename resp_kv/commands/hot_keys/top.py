@@ -8,8 +8,9 @@ from collections.abc import Generator
 from typing import Any
 
 from cluster.placement.databases import is_whole
-from cluster.placement.keys import SLOTS, run_of, slot_of
+from cluster.placement.keys import run_of, slot_of
 from cluster.placement.member import GONE
+from cluster.placement.partitions import partition_of
 from resp_kv.commands.cluster.placement import placement
 from resp_kv.commands.cluster.servers import address_of, lines
 from resp_kv.commands.hot_keys.findings import Entry, Findings, ask_members, merged, readable
@@ -78,14 +79,15 @@ class Rows:
         self.total = total
 
     def of_key(self, entry: Entry) -> dict[str, object]:
-        return {"key": entry.name, **self.row(entry, self.partition_of(slot_of(entry.name)))}
+        return {"key": entry.name, **self.row(entry, partition_of(slot_of(entry.name), len(self.placement)))}
 
     def of_partition(self, entry: Entry) -> dict[str, object]:
         return self.row(entry, int.from_bytes(entry.name, "big"))
 
     def row(self, entry: Entry, partition_if_spread: int) -> dict[str, object]:
         database = entry.db if self.cluster is None else self.cluster.document.databases[entry.db]
-        partition = self.partition_of(run_of(database)[0]) if is_whole(database) else partition_if_spread
+        partition = (partition_of(run_of(database)[0], len(self.placement)) if is_whole(database)
+                     else partition_if_spread)
         return {
             "database": entry.db,
             "partition": partition,
@@ -95,6 +97,3 @@ class Rows:
             "cpu-us-per-second": round(entry.cost[CPU] / 1000, 1),
             "net-bytes-per-second": round(entry.cost[NET], 1),
         }
-
-    def partition_of(self, slot: int) -> int:
-        return int(slot * len(self.placement) // SLOTS)

@@ -3,9 +3,8 @@
 from functools import partial
 
 from resp_kv.commands.keys import key_bodies
-from resp_kv.commands.table import PER_RECORD, arg, command
+from resp_kv.commands.table import KEY, PER_RECORD, arg, command
 
-KEY = arg("key", "key", key_spec=0)
 CONDITION = arg("condition", "oneof", flags=["optional"], since="7.0.0", args=[
     arg("nx", "pure-token", "NX"), arg("xx", "pure-token", "XX"),
     arg("gt", "pure-token", "GT"), arg("lt", "pure-token", "LT")])

@@ -8,14 +8,12 @@ from functools import partial
 from resp_kv.commands import parsing
 from resp_kv.commands.keys import key_bodies
 from resp_kv.commands.keys.apart import MOVE_REFUSED, SCRIPT_REFUSED, check_together
-from resp_kv.commands.table import PER_RECORD, arg, command
+from resp_kv.commands.table import KEY, KEYS, PER_RECORD, arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import OK
 
 key_command = partial(command, group="generic")
 
-KEY = arg("key", "key", key_spec=0)
-KEYS = arg("key", "key", key_spec=0, flags=["multiple"])
 SUM_TIPS = ("request_policy:multi_shard", "response_policy:agg_sum")
 NO_SUCH_KEY = "ERR no such key"
 SAME_OBJECT = "ERR source and destination objects are the same"

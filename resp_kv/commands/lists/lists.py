@@ -5,7 +5,7 @@ Indexes count from 0, or from -1 at the right end. A list that has lost its last
 
 from cluster.collections.list import List
 from resp_kv.commands import parsing
-from resp_kv.commands.elements import positive
+from resp_kv.commands.elements import draw_count, positive
 from resp_kv.commands.limits import check_pair
 from resp_kv.commands.lists import bodies
 from resp_kv.commands.table import KEY, arg, family
@@ -134,12 +134,9 @@ class PosOptions:
             if text is None:
                 raise SyntaxFault()
             if token == b"RANK":
-                self.rank = parsing.integer(text)
+                self.rank = draw_count(text)
                 if self.rank == 0:
                     raise CommandError(ZERO_RANK)
-                if self.rank == parsing.INT64_MIN:
-                    raise CommandError("ERR value is out of range, value must between "
-                                       f"{-parsing.INT64_MAX} and {parsing.INT64_MAX}")
             elif token == b"COUNT":
                 self.count = positive(text, "ERR COUNT can't be negative")
             elif token == b"MAXLEN":

@@ -9,7 +9,7 @@ from resp_kv.commands.streams import ids
 from resp_kv.commands.streams.entries import shown_entry
 from resp_kv.commands.streams.groups import lag, text
 from resp_kv.commands.streams.times import idle_ms, unix_time
-from resp_kv.commands.table import arg, container, family
+from resp_kv.commands.table import KEY, arg, container, family
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import counter
 
@@ -19,7 +19,6 @@ container("xinfo", group="stream", since="5.0.0", acl_categories=("@slow",),
 FULL_COUNT = 10
 
 info_command = partial(family("stream", "@stream", since="5.0.0", keys=(2, 2, 1)), flags="readonly")
-KEY = arg("key", "key", key_spec=0)
 
 
 def existing(client, args):

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from resp_kv.commands import parsing
 from resp_kv.commands.limits import check_pair
 from resp_kv.commands.strings.bits import bit_offset
-from resp_kv.commands.table import arg, command
+from resp_kv.commands.table import KEY, arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.messages.changes import forecast_of
 from resp_kv.messages.misses import lookups_of
@@ -19,7 +19,6 @@ from resp_kv.messages.misses import lookups_of
 field_command = partial(command, group="bitmap", arity=-2, keys=(1, 1, 1),
                         complexity="O(N+M), N the length of the entire value, M the number of operations")
 
-KEY = arg("key", "key", key_spec=0)
 OPERATIONS_MAX = 10_000      # they are one step: others would wait for more of them
 FIELD = [arg("encoding", "string"), arg("offset", "integer")]
 WORDS = {b"GET": 2, b"SET": 3, b"INCRBY": 3, b"OVERFLOW": 1}  # words that follow

@@ -9,12 +9,11 @@ from functools import partial
 from resp_kv.commands import parsing
 from resp_kv.commands.strings import bit_bodies
 from resp_kv.commands.strings.bit_loops import AGAINST_OTHERS, combine, find_bit
-from resp_kv.commands.table import arg, command
+from resp_kv.commands.table import KEY, arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 
 bitmap_command = partial(command, group="bitmap")
 
-KEY = arg("key", "key", key_spec=0)
 UNIT = arg("unit", "oneof", flags=["optional"], since="7.0.0", args=[
     arg("byte", "pure-token", "BYTE"), arg("bit", "pure-token", "BIT")])
 OPERATIONS = (b"AND", b"OR", b"XOR", b"NOT", *AGAINST_OTHERS, b"ONE")

@@ -7,13 +7,12 @@ prints 17 decimals without trailing zeros, as Redis does on this processor (long
 from functools import partial
 
 from resp_kv.commands.strings import string_bodies
-from resp_kv.commands.table import arg, command
+from resp_kv.commands.table import KEY, arg, command
 
 counter_command = partial(
     command, group="string", keys=(1, 1, 1), flags="write denyoom fast",
     acl_categories=("@write", "@string", "@fast"),
 )
-KEY = arg("key", "key", key_spec=0)
 
 
 counter_command("incr", arity=2, args=[KEY], summary="Adds one to the integer in a key.",

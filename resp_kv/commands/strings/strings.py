@@ -9,13 +9,11 @@ from resp_kv.commands import parsing
 from resp_kv.commands.limits import check_pair, check_string_length
 from resp_kv.commands.strings import string_bodies
 from resp_kv.commands.strings.comparing import COMPARISON_ARGUMENTS
-from resp_kv.commands.table import arg, command
+from resp_kv.commands.table import KEY, KEYS, arg, command
 from resp_kv.errors import CommandError
 
 string_command = partial(command, group="string")
 
-KEY = arg("key", "key", key_spec=0)
-KEYS = arg("key", "key", key_spec=0, flags=["multiple"])
 VALUE = arg("value", "string")
 PAIRS = arg("data", "block", flags=["multiple"], args=[KEY, VALUE])
 

@@ -24,7 +24,7 @@ from cluster.atomic.marking import context_past_marks
 from cluster.errors import WrongType
 from cluster.quorum.levels import BadLevel
 from cluster.versions.told import written_context
-from resp_kv.commands.parsing import chosen_deadline
+from resp_kv.commands.parsing import deadline
 from resp_kv.errors import CommandError
 
 
@@ -51,8 +51,7 @@ def set_(client, list args):
     parse_list(args, SETTING, &words)
     deadline_ms = 0
     if words.expiry_at:
-        deadline_ms = chosen_deadline(client, (args[words.expiry_at].upper(), args[words.expiry_at + 1]),
-                                      "kv.set")
+        deadline_ms = deadline(client, args[words.expiry_at].upper(), args[words.expiry_at + 1], "kv.set")
     elif words.keeps_deadline:
         before = live(client.keyspace.state(args[1]), client.node.now_ms)
         deadline_ms = 0 if before is None else before.deadline_ms

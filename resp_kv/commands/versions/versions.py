@@ -24,14 +24,13 @@ from cluster.versions.told import clock_of
 from cluster.versions.unix_time import unix_deadline
 from resp_kv.commands.cluster.servers import dot_words, line_of, server_of
 from resp_kv.commands.strings.strings import expiration
-from resp_kv.commands.table import arg, command
+from resp_kv.commands.table import KEY, arg, command
 from resp_kv.commands.versions import version_bodies
 from resp_kv.commands.versions.version_words import deleting_demand, reading_demand, setting_demand
 from resp_kv.errors import CommandError
 
 version_command = partial(command, group="versions", keys=(1, 1, 1))
 
-KEY = arg("key", "key", key_spec=0)
 READ_CATEGORIES = ("@read", "@slow")
 WRITE_CATEGORIES = ("@write", "@slow")
 NO_DEADLINE, NO_VALUE = -1, -2        # as PTTL has them

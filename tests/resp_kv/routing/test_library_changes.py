@@ -67,7 +67,7 @@ def test_a_member_that_is_receiving_its_first_partitions_counts(nodes, monkeypat
     repairer = nodes.nodes[1].whole.repairer
     monkeypatch.setattr(Part, "comes", property(lambda part: part in repairer.parts.values()))
     for partition in repairer.parts:
-        repairer.marks.lose(partition)
+        repairer.marks.begin(partition, repairer.marks.tenure(partition), True)
     assert [nodes.clients[number].run("FUNCTION", "FLUSH") for number in (0, 1)] == [b"OK"] * 2
 
 

@@ -25,7 +25,6 @@ from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport winner
 from cluster.versions.version cimport Version
-from libc.stdint cimport uint8_t
 
 from cluster.errors import NeedsDisk
 

@@ -85,9 +85,6 @@ cdef class Roster:
         """It stops in a moment: what begins now is begun elsewhere, while what it runs may end."""
         self.retires_ms[member] = self.env.monotonic_ms + self.env.timers.anywhere(timers.RETIRING)
 
-    def is_gone(self, int member):
-        return bool(self.gone[member])
-
     def is_alive(self, int member):
         return bool(self.alive[member])
 

@@ -8,7 +8,7 @@ and ForwardedJob (remote.pyx). Its Course says how it goes on, and knows its typ
 """
 
 cimport cython
-from cluster.bus.results cimport DECLINED, OVERTAKEN, SUCCESS
+from cluster.bus.results cimport OVERTAKEN, SUCCESS
 
 
 cdef class Sink:

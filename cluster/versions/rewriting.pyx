@@ -11,6 +11,7 @@ from cluster.versions.fields cimport (
     Dot, Input, put_dot, same_text, take_byte, take_count, take_dot, take_number)
 from cluster.versions.lone cimport LONE, take_lone
 from cluster.versions.marker cimport is_delete
+from cluster.versions.packed cimport text_of
 from cluster.versions.sibling cimport (
     Sibling, Unwrapped, make_sibling, put_sibling, sibling_bytes, unwrap_blind)
 from cluster.versions.state cimport STATE_VERSION
@@ -132,10 +133,6 @@ cdef int encode(Version version, Sibling sibling, Input rest) except -1:
     version.tombstone = is_delete(sibling.tombstone, sibling.expiry)
     version.value, version.expiry = text, expiry_from(0) if version.tombstone else sibling.expiry
     return 0
-
-
-cdef inline bytes text_of(Input text):
-    return PyBytes_FromStringAndSize(<const char*>text.at, text.end - text.at)
 
 
 def rewritten(Version version, Version there, bint adds, uint64_t now_ms):

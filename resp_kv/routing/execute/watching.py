@@ -68,11 +68,11 @@ def holds(context: Any, place: Place, seen: Seen) -> bool:
     dot = keyspace.dot(key)
     if isinstance(seen, Missing) and may_be_purged(
             node.cluster.coordinator, stored_key(keyspace.database, key), dot, seen.since_hlc):
-        return has_alias(keyspace, key) and was_only_held(node, keyspace, key, seen)
+        return has_alias(keyspace, key) and was_only_held(keyspace, key, seen)
     if is_unchanged(keyspace, key, seen):
         return True
     if not is_whole(keyspace.database):
-        return was_only_held(node, keyspace, key, seen)
+        return was_only_held(keyspace, key, seen)
     return bool(node.absent_keys.are_equivalent(place, seen.dot if isinstance(seen, Missing) else seen, dot))
 
 
@@ -83,7 +83,7 @@ def has_alias(keyspace: Any, key: bytes) -> bool:
         first_name_of(keyspace.view, stored_key(keyspace.database, key), written) != written)
 
 
-def was_only_held(node: Any, keyspace: Any, key: bytes, seen: Dot | Missing | None) -> bool:
+def was_only_held(keyspace: Any, key: bytes, seen: Dot | Missing | None) -> bool:
     """Return whether a key has another dot only because transactions across slots have marked it. Raises
     NeedsDisk."""
     stored, written = stored_key(keyspace.database, key), written_dot(keyspace, key)

@@ -22,6 +22,7 @@ from itertools import groupby, islice
 from typing import Any, NamedTuple
 
 from cluster.bus.wire import BadFrame
+from cluster.placement.databases import runs_of
 from cluster.placement.keys import SLOTS, stored_key
 from cluster.placement.partitions import slots_of
 from cluster.quorum.levels import LOCAL_ONE, QUORUM
@@ -410,13 +411,7 @@ def position_of(database, encoded_name):
 
 def slot_ranges(partitions, count):
     """Return the (first, last) slots of ascending partitions, of which there are `count` in all."""
-    ranges = []
-    for partition in partitions:
-        first, last = slots_of(partition, count)
-        if ranges and ranges[-1][1] + 1 == first:
-            first = ranges.pop()[0]
-        ranges.append((first, last))
-    return ranges
+    return [(slots_of(first, count)[0], slots_of(last, count)[1]) for first, last in runs_of(partitions)]
 
 
 def decoded_request(numbers, args, databases):

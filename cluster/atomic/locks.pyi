@@ -1,9 +1,6 @@
 from collections.abc import Container
 from typing import Any
 
-WAITERS_MAX: int
-PASSES_MAX: int
-
 class Locks:
     held: dict[bytes, Any]
     running: dict[Any, Container[int]]

@@ -1,7 +1,5 @@
 from collections.abc import Iterator
 
-HASHES_MAX: int
-ENTRIES_MAX: int
 BYTES_MAX: int
 
 def limit_memory(bytes_max: int) -> None: ...

@@ -11,13 +11,6 @@ class WriteState(IntEnum):
     BLOCKED = 6
     IN_LOG = 7
 
-class Exposure(IntEnum):
-    UNSENT = 0
-    TURNED_DOWN = 1
-    RESTAMPED = 2
-    PERHAPS_STORED = 3
-    FINAL = 4
-
 class StampOwner(IntEnum):
     OWN_STAMP = 0
     SENDERS_STAMP = 1
@@ -28,18 +21,11 @@ class StampedRequest:
     hlc: int
     actor: int
     rounds: int
-    exposure: Exposure
     may_take_effect: bool
     not_begun: bool
-    def expose(self, exposure: Exposure) -> int: ...
-    def begin_attempt(self) -> int: ...
-    def note_sent(self, positions: int) -> int: ...
     def note_refused(self, positions: int) -> int: ...
 
 class Write(StampedRequest):
     state: WriteState
     owner: StampOwner
     def enter(self, state: WriteState, env: Any) -> int: ...
-    def note_forwarded(self) -> int: ...
-    def note_outcome(self, may_be_stored: bool) -> int: ...
-    def give_up_stamp(self) -> int: ...

@@ -1,2 +1,1 @@
 EXTRA_MS: int
-SEEN_MS: int

@@ -2,4 +2,3 @@ from typing import Any
 
 class Running:
     current_client: Any
-    is_running_job: bool

@@ -5,8 +5,6 @@ class Transaction:
     count: int
     broken: bool
     writes: bool
-    selects: bool
-    has_only_keys: bool
     @property
     def bytes(self) -> int: ...
     def queue(self, client: Any, row: Any, args: Any) -> int: ...

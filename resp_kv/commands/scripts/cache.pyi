@@ -1,8 +1,6 @@
-from collections.abc import Callable
 
 EVALUATED: int
 LOADED: int
-SCRIPTS_MAX: int
 
 class Script:
     text: bytes
@@ -11,10 +9,8 @@ class Script:
     function: object
 
 class ScriptCache:
-    on_evicted: Callable[[Script], None] | None
     bytes_max: int
     bytes_used: int
-    pin_counts: dict[bytes, int]
     def __init__(self, stats: object, bytes_max: int) -> None: ...
     def __len__(self) -> int: ...
     def clear(self) -> None: ...

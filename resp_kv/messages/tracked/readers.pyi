@@ -1,8 +1,6 @@
 from collections.abc import Callable, Iterable
 from typing import Any
 
-SWEPT_AT_ONCE: int
-
 class Reader:
     client: Any
     keys: dict[bytes, None]

@@ -1,10 +1,5 @@
 from typing import Any
 
-from resp_kv.config.budgets import Cap
-
-KEYS: Cap
-BYTES: Cap
-
 OF_TWO_DATABASES: str
 
 def check_keys(router: Any, job: Any, stored: list[bytes]) -> None: ...

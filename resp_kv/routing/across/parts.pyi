@@ -58,18 +58,13 @@ class Part:
     state: int
     verdict: int
     weight: int
-    only_removes: bool
-    compares_reads: bool
     pins: bool
     header: Header
     shares: list[Share]
     partitions: list[int]
     time_ms: int
-    changes_ms: int
     since_hlc: int
 
 def new_part(partition: int, shares: list[Share]) -> Part: ...
-def part_key(slot: int, lane: int) -> bytes: ...
 def lane_of(key: bytes) -> int: ...
-def encoded_part(part: Part, fields: int) -> bytes: ...
 def decoded_part(text: bytes) -> Part: ...

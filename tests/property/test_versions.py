@@ -260,7 +260,7 @@ def test_pruning_only_ever_covers_less(runs, entries_max):
         assert prune(short, entries_max) == short and decode(encode(short)) == short
         assert merge(short, one) == one
         assert {*merge(one, two).siblings} <= {*merge(short, two).siblings}
-        assert len(short.clock) <= max(entries_max, len(short.siblings))
+        assert len(short.seen.clock) <= max(entries_max, len(short.siblings))
 
 
 # -- contexts are sets ---------------------------------------------------------------------------------

@@ -54,32 +54,32 @@ def forked():
 
 def test_the_textbook_story():
     d1 = put(State(), EMPTY, 1, SX, b"D1")
-    assert d1.clock == ((SX, 1),)
+    assert d1.seen.clock == ((SX, 1),)
 
     d2 = put(d1, seen(d1), 2, SX, b"D2")          # the same server: descends, replaces
-    assert values(d2) == [b"D2"] and d2.clock == ((SX, 2),)
+    assert values(d2) == [b"D2"] and d2.seen.clock == ((SX, 2),)
     assert merge(d1, d2) == d2
 
     d3 = put(d2, seen(d2), 3, SY, b"D3")          # two clients, both from D2
     d4 = put(d2, seen(d2), 4, SZ, b"D4")
-    assert d3.clock == ((SX, 2), (SY, 3))
-    assert d4.clock == ((SX, 2), (SZ, 4))
+    assert d3.seen.clock == ((SX, 2), (SY, 3))
+    assert d4.seen.clock == ((SX, 2), (SZ, 4))
     assert merge(d2, d3) == d3 and merge(d2, d4) == d4
 
     both = merge(d3, d4)                          # a read that reconciles the replicas
     assert values(both) == [b"D4", b"D3"]
-    assert both.clock == ((SX, 2), (SY, 3), (SZ, 4))
+    assert both.seen.clock == ((SX, 2), (SY, 3), (SZ, 4))
     assert not d3.covers(4, SZ) and not d4.covers(3, SY)      # neither has seen the other: a conflict
-    assert clock_of(both, both.siblings[0]) == d4.clock
-    assert clock_of(both, both.siblings[1]) == d3.clock
+    assert clock_of(both, both.siblings[0]) == d4.seen.clock
+    assert clock_of(both, both.siblings[1]) == d3.seen.clock
 
     d5 = put(d2, seen(both), 5, SX, b"D5")        # resolved at Sx, which still has D2 only
-    assert values(d5) == [b"D5"] and d5.clock == ((SX, 5), (SY, 3), (SZ, 4))
+    assert values(d5) == [b"D5"] and d5.seen.clock == ((SX, 5), (SY, 3), (SZ, 4))
     for old in (d1, d2, d3, d4, both):
         assert merge(old, d5) == merge(d5, old) == d5
 
     d6 = put(d5, seen(d5), 6, SY, b"D6")          # and later ones descend
-    assert values(d6) == [b"D6"] and d6.clock == ((SX, 5), (SY, 6), (SZ, 4))
+    assert values(d6) == [b"D6"] and d6.seen.clock == ((SX, 5), (SY, 6), (SZ, 4))
     assert merge(d5, d6) == d6 == merge(both, d6)
 
 
@@ -181,7 +181,7 @@ def test_a_tombstone_has_no_value():
 def test_an_annotation_changes_the_deadline_of_its_dot_alone(forked):
     changed = annotate(forked, 20, SY, 5000, 50)
     assert [(s.deadline_ms, s.annotation) for s in changed.siblings] == [(0, 0), (5000, 50)]
-    assert changed.clock == forked.clock
+    assert changed.seen.clock == forked.seen.clock
     assert merge(changed, forked) == merge(forked, changed) == changed
 
 
@@ -291,7 +291,7 @@ def test_a_pruned_clock_costs_a_false_sibling_at_worst():
     new = put(old, seen(old), 20, SY, b"new")
     assert merge(new, old) == new
     pruned = prune(new, 1)
-    assert pruned.clock == ((SY, 20),)
+    assert pruned.seen.clock == ((SY, 20),)
     assert values(merge(pruned, old)) == [b"new", b"old"]
     assert winner(merge(pruned, old)).value == b"new"
 

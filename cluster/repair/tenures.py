@@ -41,6 +41,11 @@ class Tenures:
         """Whether something of a partition is still here that is elsewhere."""
         return bool(self.leaving or self.doomed or self.dropping)
 
+    def complaint(self):
+        """What is in the way, for an operator; nothing if nothing is."""
+        parts = [*self.leaving.values(), *[part for part in self.repairer.parts.values() if part.refilling]]
+        return "; ".join([f"partition {part.partition}: {part.error}" for part in parts if part.error])
+
     # -- coming -------------------------------------------------------------------------------
 
     def look_at(self, part, is_first):

@@ -243,7 +243,6 @@ $(RUNNABLE): $(SOURCES) setup.py $(FLAGS) pyproject.toml $(TOOLS) $(LEFT_OVER)
 	@touch $@
 
 $(COMPILED): $(SOURCES) setup.py $(FLAGS) $(TOOLS) $(LEFT_OVER)
-	@echo "compiling (the first time takes a few minutes)"
 	@$(BIN)/python setup.py -q build_ext --inplace
 	@touch $@
 

@@ -1,3 +1,4 @@
+# cython: binding=True
 """The Database of a command on a cluster. It reads through a View, and writes to that View's overlay.
 
 Its C methods pass encoded records, as those of a single node do. What cannot be done on the bytes, such as

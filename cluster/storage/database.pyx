@@ -1,3 +1,4 @@
+# cython: binding=True
 """The interface through which every command reads and writes one database, wherever it runs.
 
     storage/keyspace.pyx        Keyspace       writes go straight to the store: a node without others

@@ -1,3 +1,4 @@
+# cython: binding=True
 """One database of one node as the commands see it: keys, values, deadlines, dots.
 
 A plain write is *blind*: it carries a new dot (timestamp, actor) and replaces everything older without

@@ -37,6 +37,54 @@ CHANGES = [
     ("setup.py", 'FAST = [', 'FAST = ["-DFLAG=3", ', {"flag": 3}),
     ("setup.py", '"auto_pickle": False', '"auto_pickle": False, "cdivision": True', {"quotient": -3}),
     ("engine/probe.pyx", "from libc", "# cython: cdivision=False\nfrom libc", {"quotient": -4})]
+SHAPES = {
+    "cluster/shapes.pxd": """cimport cython
+
+cdef class Tested:
+    pass
+
+cdef class Unused:
+    pass
+
+@cython.final
+cdef class Called:
+    cdef int sides
+    cdef int count(self) except -1
+
+cdef Called square()
+
+cdef inline int called_in_turn(Called shape) except -1:
+    return shape.count()
+
+cdef inline int sides_of(Called shape) except -1:
+    return called_in_turn(shape)
+
+cdef inline bint never_called(shape):
+    return isinstance(shape, Unused)
+""",
+    "cluster/shapes.pyx": """cdef class Tested:
+    pass
+
+cdef class Unused:
+    pass
+
+cdef class Called:
+    cdef int count(self) except -1:
+        return self.sides
+
+cdef Called square():
+    cdef Called shape = Called()
+    shape.sides = 4
+    return shape
+""",
+    "cluster/user.pyx": """from cluster.shapes cimport Tested, sides_of, square
+
+def shown(shape):
+    return isinstance(shape, Tested), sides_of(square())
+
+def of_none():
+    return sides_of(None)
+"""}
 LONG_AGO = (1, 1)
 
 pytestmark = pytest.mark.slow
@@ -53,7 +101,7 @@ class Clone:
         for name, text in SOURCES.items():
             (folder / name).write_text(text)
         shutil.copy(ROOT / "setup.py", folder)
-        self.edit("setup.py", '"-O3"', '"-O0"')            # or optimizing would be most of each test
+        self.edit("setup.py", '"-O2"', '"-O0"')            # or optimizing would be most of each test
         (folder / "setup.cfg").write_text("[options]\npackages = engine\n")
         (folder / "tools/Cython").symlink_to(Path(Cython.__file__).parent)
         self.environment = {name: value for name, value in os.environ.items() if "CCACHE" not in name} | {
@@ -69,7 +117,10 @@ class Clone:
     def build(self, **variables):
         """Return how many modules Cython has translated, and how many were handed to the compiler."""
         printed = self.run(sys.executable, "setup.py", "-q", "build_ext", "--inplace", **variables)
-        return sum(map(int, re.findall(r"translating (\d+)", printed))), len(re.findall(r"\[\d+/", printed))
+        shares = [int(share) for share in re.findall(r"\[ *(\d+) %\]", printed)]
+        assert shares == sorted(shares) and shares[-1:] in ([], [100])
+        return tuple(sum(map(int, re.findall(rf"{step} (\d+)", printed)))
+                     for step in ("translating", "compiling"))
 
     def edit(self, name, old, new):
         """The file looks older than all that was built, as after unpacking an archive."""
@@ -136,6 +187,26 @@ def test_a_python_module_with_a_pxd_is_compiled_and_follows_both_files(clone):
     clone.build()
     with pytest.raises(AssertionError, match="OverflowError"):
         clone.run(*ask)
+
+
+def test_a_module_has_what_it_reaches_of_a_header_and_nothing_else(clone):
+    for name, text in SHAPES.items():
+        (clone.folder / name).write_text(text)
+    assert clone.build() == (2, 4)
+    ask = sys.executable, "-c"
+    shown = clone.run(*ask, "from cluster import shapes, user; print(user.shown(shapes.Tested()))")
+    assert shown == "(True, 4)\n"
+    with pytest.raises(AssertionError, match="'NoneType' object has no attribute 'count'"):
+        clone.run(*ask, "from cluster import user; user.of_none()")
+    text = (clone.folder / "cluster/user.c").read_text()
+    assert '"cluster.shapes", "Tested"' in text and '"cluster.shapes", "Unused"' not in text
+    assert '"cluster.shapes.sides_of"' in text and '"cluster.shapes.never_called"' not in text
+
+
+def test_a_fault_in_a_header_ends_the_build_with_its_place(clone):
+    clone.edit("cluster/inner.pxd", "return 1", "return unknown +")
+    with pytest.raises(AssertionError, match=r"inner\.pxd:2:"):
+        clone.build()
 
 
 def test_a_damaged_cache_counts_as_empty(tmp_path, caches):

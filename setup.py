@@ -328,7 +328,7 @@ def drop_uncalled_functions(context: Context, source: str) -> None:
 
 def without_unused_types(text: str) -> str:
     """Return this C without the imports of classes that it never uses. Cython imports every class of every
-    header, though a module needs one only to extend it, to make or test objects, or to call a final method."""
+    header, though a module needs one only to extend it, to make or test objects, or for a final method."""
     imports = re.compile(r"  __pyx_mstate->__pyx_ptype_(\w+) = __Pyx_ImportType(?:.*\n)+?"
                          r" *__Pyx_ImportType_CheckSize.*\n(?:.*__Pyx_GetVtable.*\n)?")
     declarations = re.compile(r"\n *(?:PyTypeObject \*|Py_(?:CLEAR|VISIT)\(\w+_state->|static struct \w+ \*)"

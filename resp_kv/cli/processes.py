@@ -114,16 +114,11 @@ def wait_until_unused(folder, count):
     """Raise Failure if other nodes run there: ours would be started for ever, and take over the pidfile.
 
     The processes of a watching process that was killed may still be stopping, and get the time for that."""
-    end_s = time.monotonic() + (STOP_S if numbers_in(folder) else 0)
-    while True:
-        try:
-            for number in range(1, count + 1):
-                check_unused(place(folder, number))
-            return
-        except Failure:
-            if time.monotonic() >= end_s:
-                raise
-        time.sleep(AGAIN_S)
+    from tenacity import Retrying, retry_if_exception_type, stop_after_delay, wait_fixed
+
+    retrying = Retrying(retry=retry_if_exception_type(Failure), wait=wait_fixed(AGAIN_S), reraise=True,
+                        stop=stop_after_delay(STOP_S if numbers_in(folder) else 0))
+    retrying(lambda: [check_unused(place(folder, number)) for number in range(1, count + 1)])
 
 
 def watch(processes, signals, group_start):

@@ -11,11 +11,12 @@ removes it. One that only stood still misses its mark, and writes no backup.
 """
 
 import contextlib
-import random
 import re
 import secrets
 import threading
 import time
+
+from tenacity import Retrying, retry_if_exception_type, stop_after_attempt, wait_random_exponential
 
 from resp_kv.cli.backups.target import RUNNING as FOLDER
 from resp_kv.cli.failure import Failure
@@ -23,7 +24,7 @@ from resp_kv.cli.failure import Failure
 MARK = re.compile(r"\d+-[0-9a-f]{16}")
 RENEW_S = 30
 STALE_S = 300
-PAUSES_S_MAX = (0.5, 1, 2, 4)
+TRIES, FIRST_PAUSE_S_MAX = 5, 0.5
 
 
 class Taken(Failure):
@@ -39,11 +40,8 @@ class Claim:
         self.renewer = threading.Thread(target=self.renew_until_over, daemon=True)
 
     def __enter__(self):
-        for pause_s_max in PAUSES_S_MAX:
-            with contextlib.suppress(Taken):
-                return self.take()
-            time.sleep(random.uniform(0, pause_s_max))
-        return self.take()
+        return Retrying(retry=retry_if_exception_type(Taken), stop=stop_after_attempt(TRIES), reraise=True,
+                        wait=wait_random_exponential(FIRST_PAUSE_S_MAX))(self.take)
 
     def take(self):
         self.mark = self.new_mark()

@@ -3,12 +3,18 @@
 A large key takes thousands of commands. Without this, one such error would cost all of them.
 """
 
-import time
 from collections.abc import Callable
 from typing import TypeVar
 
 from redis import AuthenticationError, ConnectionError, RedisError, ResponseError, TimeoutError
 from redis.exceptions import ClusterDownError, TryAgainError
+from tenacity import (
+    RetryCallState,
+    Retrying,
+    retry_if_exception,
+    retry_if_exception_type,
+    wait_exponential,
+)
 
 T = TypeVar("T")
 
@@ -22,17 +28,18 @@ def patiently(step: Callable[[bool], T], busy_s: float = 0) -> T:
 
     Raises its error if that is permanent, or once errors have lasted for PATIENCE_S. A server that still
     answers gets `busy_s` more, for a step that may keep it busy so long."""
-    failed_s, pause_s = None, FIRST_PAUSE_S
-    while True:
-        try:
-            return step(failed_s is not None)
-        except RedisError as error:
-            failed_s = failed_s or time.monotonic()
-            patience_s = PATIENCE_S + (busy_s if isinstance(error, ResponseError) else 0)
-            if not is_transient(error) or time.monotonic() - failed_s > patience_s:
-                raise
-        time.sleep(pause_s)
-        pause_s = min(2 * pause_s, LONGEST_PAUSE_S)
+    def is_too_late(state: RetryCallState) -> bool:
+        is_answering = state.outcome is not None and isinstance(state.outcome.exception(), ResponseError)
+        return (state.seconds_since_start or 0) > PATIENCE_S + busy_s * is_answering
+
+    try:
+        return step(False)                 # however long it takes, the patience begins after it
+    except RedisError as error:
+        if not is_transient(error):
+            raise
+    retrying = Retrying(retry=retry_if_exception_type(RedisError) & retry_if_exception(is_transient),
+                        wait=wait_exponential(FIRST_PAUSE_S, LONGEST_PAUSE_S), stop=is_too_late, reraise=True)
+    return retrying(step, True)
 
 
 def is_transient(error: BaseException) -> bool:

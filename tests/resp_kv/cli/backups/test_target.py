@@ -18,7 +18,7 @@ def write(target, name, node_ids, place="a"):
 
 
 def test_one_writer_at_a_time(target, monkeypatch):
-    monkeypatch.setattr("resp_kv.cli.backups.claim.PAUSES_S_MAX", [0])
+    monkeypatch.setattr("resp_kv.cli.backups.claim.FIRST_PAUSE_S_MAX", 0)
     with Claim(target) as first:
         with pytest.raises(Failure, match="another backup is writing"), Claim(target):
             pass

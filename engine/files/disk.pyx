@@ -41,7 +41,8 @@ from posix.fcntl cimport F_SETFD, FD_CLOEXEC
 from posix.fcntl cimport fcntl as c_fcntl
 from posix.types cimport off_t
 from posix.uio cimport RWF_NOWAIT, iovec, preadv2
-from posix.unistd cimport SEEK_END, dup2, fdatasync, ftruncate, lseek, pread, pwrite, write
+from posix.unistd cimport SEEK_END, dup2, fdatasync, ftruncate, lseek, pread, pwrite
+from posix.unistd cimport write as c_write
 
 from engine.files.disk_cache import matches_disk
 
@@ -147,7 +148,7 @@ cdef class File:
         cdef ssize_t put
         while True:
             if offset == AT_END:
-                put = write(self.fd, source, count)
+                put = c_write(self.fd, source, count)
             else:
                 put = pwrite(self.fd, source, count, offset)
             if put >= 0:

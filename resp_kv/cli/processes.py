@@ -116,9 +116,11 @@ def wait_until_unused(folder, count):
     The processes of a watching process that was killed may still be stopping, and get the time for that."""
     from tenacity import Retrying, retry_if_exception_type, stop_after_delay, wait_fixed
 
-    retrying = Retrying(retry=retry_if_exception_type(Failure), wait=wait_fixed(AGAIN_S), reraise=True,
-                        stop=stop_after_delay(STOP_S if numbers_in(folder) else 0))
-    retrying(lambda: [check_unused(place(folder, number)) for number in range(1, count + 1)])
+    for attempt in Retrying(retry=retry_if_exception_type(Failure), wait=wait_fixed(AGAIN_S), reraise=True,
+                            stop=stop_after_delay(STOP_S if numbers_in(folder) else 0)):
+        with attempt:
+            for number in range(1, count + 1):
+                check_unused(place(folder, number))
 
 
 def watch(processes, signals, group_start):

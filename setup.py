@@ -58,12 +58,12 @@ DIRECTIVES = {
     "annotation_typing": False,
     "auto_pickle": False,
     "emit_code_comments": False,
-    # Functions are like Python's built-in ones: they have no signature, and a single argument has no keyword.
+    # Functions are like Python's built-in ones, which have no signature. always_allow_keywords must stay on:
+    # without it, a function holds no reference to its single argument, and may free it while it runs.
     "binding": False,
-    "always_allow_keywords": False,
 }
 # A module with Python source keeps the behaviour of Python's functions.
-LIKE_PYTHON = {"binding": True, "always_allow_keywords": True}
+LIKE_PYTHON = {"binding": True}
 # What Cython would write into every module (functions, memory views, generators) stands in one that all
 # import: a third of the compiler's work were copies of it.
 SHARED = "engine._cython"

@@ -55,5 +55,5 @@ def locked(disk: Any, path: str) -> AbstractContextManager[Any]:
 
 def take_lock(disk: Any, path: str) -> Any:
     if (lock := disk.lock(f"{path}/{LOCK}")) is None:
-        raise DirectoryInUse(f"{path} is open in another process (its LOCK is held)")
+        raise DirectoryInUse(f"{path} is open in another process (its LOCK is in use)")
     return lock

@@ -82,6 +82,22 @@ cdef Called square():
 def shown(shape):
     return isinstance(shape, Tested), sides_of(square())
 
+cdef object kept
+
+def freed_while_in_use():
+    global kept
+    kept = Noisy()
+    release(kept)
+
+class Noisy:
+    def __del__(self):
+        print("freed")
+
+def release(argument):
+    global kept
+    kept = None
+    print("used")
+
 def of_none():
     return sides_of(None)
 """}
@@ -198,6 +214,7 @@ def test_a_module_has_what_it_reaches_of_a_header_and_nothing_else(clone):
     assert shown == "(True, 4)\n"
     with pytest.raises(AssertionError, match="'NoneType' object has no attribute 'count'"):
         clone.run(*ask, "from cluster import user; user.of_none()")
+    assert clone.run(*ask, "from cluster import user; user.freed_while_in_use()") == "used\nfreed\n"
     text = (clone.folder / "cluster/user.c").read_text()
     assert '"cluster.shapes", "Tested"' in text and '"cluster.shapes", "Unused"' not in text
     assert '"cluster.shapes.sides_of"' in text and '"cluster.shapes.never_called"' not in text

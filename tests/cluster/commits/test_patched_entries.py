@@ -3,10 +3,10 @@
 import random
 
 import pytest
+from google_crc32c import value as crc32c
 
 from cluster.bus.wire import BadFrame, frame_of, split_frame
 from cluster.placement.keys import stored_key
-from engine.coding.crc32c import both_ways
 from engine.entries.record import Record
 from tests.resp_kv.faulty import FaultyNodes
 from tests.resp_kv.routing.test_plain_writes_beside_the_log import warm_up
@@ -124,7 +124,7 @@ def test_a_damaged_frame_is_refused_or_changes_nothing(nodes):
 
 def test_a_stale_base_with_the_same_checksum_is_refused(nodes):
     """Any text that ends with its own CRC32C adds the same to the checksum of a value."""
-    old, new = [text + both_ways(text)[0].to_bytes(4, "little") for text in (TEXT[:4000], TEXT[4000:8000])]
+    old, new = [text + crc32c(text).to_bytes(4, "little") for text in (TEXT[:4000], TEXT[4000:8000])]
     nodes.ask(0, ("SET", "key", old), "APPEND key a")
     nodes.wait_ms(100)
     nodes.lose_frames(lambda frame: frame.target == 2)

@@ -169,6 +169,7 @@ def test_who_comes_with_nothing_goes_by_no_document_before_it_is_sure(four):
     for address, payload in [entry for entry in sent if entry[1][:1] == b"V"]:
         ask = decode_ask(payload)
         assert ask.epoch == newer.epoch
-        blank.membership.receive(first.members[first.at(address)].node_id, encode_answer(Answer(
+        voter = next(member for member in first.members if member.is_at(address))
+        blank.membership.receive(voter.node_id, encode_answer(Answer(
             ask.epoch, ask.ballot, YES, "", ask.ballot, NEVER, None)))
     assert blank.document == newer and len(blank.coordinator.roster.plans) == 1

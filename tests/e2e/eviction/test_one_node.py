@@ -53,6 +53,12 @@ def test_the_folder_stays_within_the_bound(make_node, make, value_bytes, times):
         assert {client.hlen(b"key:%d" % number) for number in written} == {0, 500}
 
 
+def metrics_at(port):
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics") as page:
+        found = re.findall(r"^resp_kv_(\w+) (.*)$", page.read().decode(), re.MULTILINE)
+    return {name: float(value) for name, value in found}
+
+
 def test_what_clients_see(make_node):
     port = free_port()
     node = make_node("--notify-keyspace-events", "Eeg", "--metrics-port", str(port))
@@ -61,6 +67,7 @@ def test_what_clients_see(make_node):
     oldest, hot = [b"key:%d" % number for number in written[:50]], written[50:100]
     events = node.client().pubsub()
     events.psubscribe("__keyevent@0__:*")
+    assert events.get_message(timeout=60)["type"] == "psubscribe"
     assert watcher.ask(b"WATCH", *oldest) == b"+OK\r\n"
     tracker.ask(b"HELLO", b"3")
     tracker.ask(b"CLIENT", b"TRACKING", b"ON", b"BCAST", b"PREFIX", oldest[0])
@@ -71,18 +78,22 @@ def test_what_clients_see(make_node):
     client.config_set("eviction-disk-bytes", BOUND)
     eventually(lambda: folder_bytes(node.data) <= BOUND and not client.exists(*oldest))
     assert client.exists(*[b"key:%d" % number for number in hot]) == len(hot)
-
-    heard = list(iter(lambda: events.get_message(timeout=1), None))[1:]
-    assert {message["channel"] for message in heard} == {b"__keyevent@0__:evicted"}
-    assert len(heard) == client.info("stats")["evicted_keys"] == len(written) - key_count(node)
-    assert [watcher.ask(b"MULTI"), watcher.ask(b"EXEC")][1] == b"*-1\r\n"
-    assert b"invalidate" in tracker.ask(b"PING")
+    assert metrics_at(port)["eviction_bound_bytes"] == BOUND
     policies = [node.client(db=db).info("memory")["maxmemory_policy"] for db in (0, 1)]
     assert policies == ["allkeys-lru", "noeviction"]
-    with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics") as page:
-        metrics = dict(re.findall(r"^resp_kv_(\w+) (.*)$", page.read().decode(), re.MULTILINE))
-    assert float(metrics["eviction_bound_bytes"]) == BOUND
-    assert float(metrics["keys_evicted_total"]) == len(heard)
+
+    client.config_set("eviction-disk-bytes", "1gb")        # eviction goes on for a while below the bound
+    heard = []
+
+    def all_counts_agree():
+        heard.extend(iter(lambda: events.get_message(timeout=1), None))
+        return len(heard) == client.info("stats")["evicted_keys"] == len(written) - key_count(node) == (
+            metrics_at(port)["keys_evicted_total"])
+
+    eventually(all_counts_agree)
+    assert {message["channel"] for message in heard} == {b"__keyevent@0__:evicted"}
+    assert [watcher.ask(b"MULTI"), watcher.ask(b"EXEC")][1] == b"*-1\r\n"
+    assert b"invalidate" in tracker.ask(b"PING")
     with pytest.raises(redis.ResponseError, match="eviction-databases"):
         client.swapdb(0, 1)
     assert client.swapdb(1, 2)

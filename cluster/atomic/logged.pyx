@@ -20,7 +20,8 @@ from cluster.bus.waits cimport FOR_ELECTION, FOR_LOCK, FOR_THROTTLE, begin_wait,
 from cluster.bus.wire cimport SOLE, STRICT
 from cluster.bus.work cimport CONFINED, FILTERED
 from cluster.commits.leader cimport (
-    COMMITTED, DEPOSED, REFUSED, UNKNOWN, VERSION_BYTES, Entry, Leader, Outcome, Proposer, propose)
+    COMMITTED, DEPOSED, REFUSED, UNKNOWN, VERSION_BYTES, Entry, Leader, Outcome, Proposer)
+from cluster.commits.proposing cimport confirm_read, new_entry, propose
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, unit_of
 from cluster.quorum.need cimport Need
 from cluster.requests.charging cimport charge_silence
@@ -279,9 +280,9 @@ cdef class LoggedExecution(Execution):
         cdef Entry entry
         try:
             if changes is None:
-                self.leader.confirm(self, self.view.reads.read_staged is not None)
+                confirm_read(self.leader, self, self.view.reads.read_staged is not None)
             else:
-                entry = self.leader.new_entry(changes)
+                entry = new_entry(self.leader, changes)
                 entry.is_pop = self.task.is_noted
                 propose([entry], self.levels.write, timeout_ms, self)
         except StoreError as error:

@@ -11,7 +11,8 @@ and `undone` names the latter.
 
 from cluster.atomic.sources cimport LeaderSource
 from cluster.bus.roster cimport Roster
-from cluster.commits.leader cimport COMMITTED, DEPOSED, UNKNOWN, Entry, Leader, Outcome, propose
+from cluster.commits.leader cimport COMMITTED, DEPOSED, UNKNOWN, Entry, Leader, Outcome
+from cluster.commits.proposing cimport confirm_read, new_entry, propose
 from cluster.commits.log cimport group_of
 from cluster.commits.logs cimport CommitLogs
 from cluster.commits.lookahead cimport DEPTHS, prefetch_log
@@ -50,7 +51,7 @@ cdef class SpanningExecution(LoggedExecution):
             if not (plan.cohort and plan.cohort == self.plan.cohort and leader.may_share()):
                 self.end(NOT_TOGETHER)
                 return False
-            self.entries[plan.partition] = leader.new_entry(None)
+            self.entries[plan.partition] = new_entry(leader, None)
         return True
 
     cdef bint still_leads(self, Py_ssize_t size) except -1:
@@ -95,7 +96,7 @@ cdef class SpanningExecution(LoggedExecution):
         for entry in read:
             if entry.leader.accepts(entry.head.term, 0):
                 try:
-                    entry.leader.confirm(self, self.view.reads.read_staged is not None)
+                    confirm_read(entry.leader, self, self.view.reads.read_staged is not None)
                 except StoreError:         # the entries of the other partitions stand
                     self.decided(entry.leader, DEPOSED, None)
             else:                          # an earlier entry of it has failed meanwhile

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple, Protocol
 
 from cluster.commits.entries import tail_versions
 from cluster.commits.invariants import check_victory
+from cluster.commits.proposing import begin_leading, establish_term, propose_empty
 from cluster.commits.survey import Survey
 from cluster.commits.votes import (
     MEMBER_BITS,
@@ -215,7 +216,7 @@ class Election:
     def renew_lease(self) -> None:
         """Have this leader complete an entry, and stay in office."""
         with suppress(StoreError):
-            self.leader.propose_empty()
+            propose_empty(self.leader)
 
     def refuse_overdue(self) -> None:
         now_ms, waiters = self.env.monotonic_ms - self.length_ms(timers.SYNCS), self.waiters
@@ -306,7 +307,7 @@ class Election:
             self.establish_until_ms = 0
             if not (self.waiters or self.leader.holds_lease() or self.keeps_lead()):
                 try:
-                    self.leader.establish()
+                    establish_term(self.leader)
                 except StoreError:
                     return                 # whoever needs the term asks again
 
@@ -411,10 +412,9 @@ class Election:
 
     def has_won(self, plan: Any, need: Any, voters: list[int]) -> bool:
         """The candidate's replica is bound by its leases like any other, unless their holder has voted."""
-        now_ms = self.env.steady_ms()
-        if now_ms < self.coordinator.leases.grantor.free_ms and len(voters) > 1:
+        if self.env.steady_ms() < self.coordinator.leases.grantor.free_ms and len(voters) > 1:
             return False
-        if now_ms < self.log.lease_ms and self.log.leader != -1 and self.log.leader not in self.ballots:
+        if self.log.lease_holder() not in (-1, *self.ballots):
             return False
         if self.is_leader_busy(self.roster.me) and member_in(self.log.promised) not in self.ballots:
             return False
@@ -473,7 +473,7 @@ class Election:
         try:
             self.log.promise(term)
             self.follows_open_term = self.log.is_undecided or bool(tail)
-            self.leader.begin(plan, term, tail, needs_own_vote)
+            begin_leading(self.leader, plan, term, tail, needs_own_vote)
         except StoreError as error:
             self.give_up_for_room(error)
             return

@@ -60,8 +60,7 @@ class Fence:
         if not log.is_undecided:
             if self.roster.is_busy_elsewhere(member, key):
                 return COUNTS
-            is_active = log.leader == member and self.env.steady_ms() < log.lease_ms
-            if is_active and self.roster.is_alive(member):
+            if log.lease_holder() == member and self.roster.is_alive(member):
                 return COUNTS if self.has_reached(member, key, hlc, log.promised) else UNDECIDED
         if is_awaited and not self.roster.is_busy_with(member, plan.partition):
             self.call_election(plan, leader.election)
@@ -111,9 +110,8 @@ class Fence:
     def follows_distant_leader(self, plan: Any, election: Any) -> bool:
         """Return whether a responsive leader holds this replica's lease. At a distance, a new one takes
         round trips to decide the entries before it, and a single vote for a deputy would end its term."""
-        log = election.log
-        return bool(log.leader >= 0 and self.env.steady_ms() < log.lease_ms
-                    and self.roster.is_responsive(log.leader)
+        holder = election.log.lease_holder()
+        return bool(holder >= 0 and self.roster.is_responsive(holder)
                     and self.roster.distance_at(plan, election.leader.level))
 
     def rank_in(self, plan: Any, election: Any) -> int:

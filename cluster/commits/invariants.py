@@ -43,7 +43,7 @@ def check_victory(election: Any, plan: Any, best: Any) -> None:
 def check_leases(election: Any, action: str, consenting: list[int]) -> None:
     """Check that this replica is bound by no leader lease, except for one of the `consenting` members."""
     log, halt, now_ms = election.log, election.env.halt, election.env.steady_ms()
-    if now_ms < log.lease_ms and log.leader not in (-1, *consenting):
-        halt(f"log {log.group} {action} during the lease of member {log.leader}")
+    if (holder := log.lease_holder()) not in (-1, *consenting):
+        halt(f"log {log.group} {action} during the lease of member {holder}")
     if now_ms < election.coordinator.leases.grantor.free_ms and len(election.voters_of(election.plan)) > 1:
         halt(f"log {log.group} {action} while a lease from before the start may still run")

@@ -5,7 +5,7 @@ from cluster.commits.log cimport ReplicaLog
 from cluster.environment cimport Environment
 from cluster.quorum.need cimport Need
 from cluster.quorum.plan cimport Plan
-from cluster.requests.request cimport Course, Request
+from cluster.requests.request cimport Course
 from cluster.requests.write cimport Write
 from cluster.requests.writes cimport Writes
 from cluster.settling.settled cimport Settled
@@ -71,9 +71,6 @@ cdef class Leader:
     cdef State staged_state(self, bytes key)
     cdef bint may_share(self) noexcept
     cdef Entry last_write_of(self, dict keys)
-    cdef Entry new_entry(self, list changes)
-    cdef int confirm(self, Proposer proposer, bint has_read_staged) except -1
-    cdef int make_request(self, Entry entry, uint32_t timeout_ms) except -1
     cdef int stage(self, Entry entry) except -1
     cdef int end_flush(self, Entry entry) except -1
     cdef int advance(self) except -1
@@ -87,7 +84,6 @@ cdef class Leader:
     cdef int resend_oldest(self) except -1
 
 
-@cython.final
 cdef class Entry(Course):
     cdef Leader leader
     cdef Write request
@@ -124,16 +120,18 @@ cdef class Entry(Course):
     cdef bint is_applying(self) noexcept
     cdef int add_reader(self, Proposer proposer) except -1
     cdef int tell_readers(self, Outcome result) except -1
-    cdef int receive_unapplied(self, int position, int status, bint may_have) except -1
     cdef bint is_unsent(self) except -1
-    cdef int receive_heard(self, int position) except -1
     cdef int count_own_copy(self) except -1
-    cdef int extend_lease(self) except -1
     cdef int check_durable(self) except -1
     cdef int send_again(self, int position) except -1
-    cdef int choose(self) except -1
     cdef int check_level(self) except -1
     cdef int tell(self, Outcome result, object error) except -1
 
 
-cdef int propose(list entries, int level, uint32_t timeout_ms, Proposer proposer) except -1
+cdef int send_note(Leader leader, Plan plan, uint64_t request, uint32_t positions, uint32_t urgent) except -1
+
+
+cdef inline bint overlaps_syncs(Leader leader) noexcept:
+    """Return whether entries leave before the leader's copy is synced."""
+    return leader.roster.defaults.wait_for_sync and leader.roster.defaults.overlaps_syncs and (
+        not leader.awaits_promise)

@@ -285,6 +285,10 @@ cdef class ReplicaLog:
             memmove(self.held, self.held + dropped, self.count * sizeof(Logged))
         return 0
 
+    def lease_holder(self):
+        """Return the member whose leader lease binds this replica now, or -1. A vote grants one, too."""
+        return self.leader if self.slots.env.steady_ms() < self.lease_ms else -1
+
     def promise(self, uint64_t term):
         """Refuse all lower terms from now on. Raises StoreError."""
         if term > self.promised:

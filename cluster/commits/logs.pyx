@@ -25,6 +25,7 @@ from cluster.commits.follower cimport receive_entries
 from cluster.commits.leader cimport Entry
 from cluster.commits.log cimport group_of, member_in
 from cluster.commits.lookahead cimport DEPTHS, prefetch_entry
+from cluster.commits.replication cimport ReplicatedEntry
 from cluster.requests.request cimport Request
 from cluster.requests.write cimport Write
 from cluster.storage.replica cimport SHORT_BUNDLE
@@ -369,7 +370,7 @@ cdef class CommitLogs(FrameHandler):
                 if type(request) is Write and (<Write>request).changes and (
                         not request.tally.acks):       # it is applied next
                     count += first_keys((<Write>request).changes, keys + count)
-                    if type(request.course) is Entry and header.entries > 1:
+                    if type(request.course) is ReplicatedEntry and header.entries > 1:
                         self.answered_bytes += (<Entry>request.course).size
             self.coordinator.prefetch_keys(keys, count)
             for number in range(first, stop):

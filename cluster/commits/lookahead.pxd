@@ -7,6 +7,7 @@ a caller makes DEPTHS passes over its logs, and each pass follows the pointers t
 from cluster.commits.leader cimport Entry, Leader
 from cluster.commits.log cimport ReplicaLog
 from cluster.commits.logs cimport CommitLogs
+from cluster.commits.replication cimport ReplicatedEntry
 from cluster.quorum.plan cimport Plan
 from cluster.requests.request cimport Request
 from cluster.requests.write cimport Write
@@ -47,7 +48,7 @@ cdef inline void prefetch_entry(CommitLogs logs, Request any_request, int depth)
         prefetch_line(<void*>request.key)
         prefetch_line(<void*>request.changes)
         prefetch_object(<void*>request.course, sizeof(Entry))
-    elif request.changes and type(request.course) is Entry:
+    elif request.changes and type(request.course) is ReplicatedEntry:
         prefetch_log(logs, (<Entry>request.course).head.group, depth - 1)
         if depth == 1:
             prefetch_object(PyList_GET_ITEM(request.changes, 0), sizeof(Version))

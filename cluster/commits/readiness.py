@@ -13,6 +13,7 @@ from collections import deque
 from contextlib import suppress
 from typing import Any
 
+from cluster.commits.proposing import propose_empty
 from cluster.commits.votes import Role
 from cluster.errors import StoreError
 from cluster.leases.lengths import SPARE_MS
@@ -74,7 +75,7 @@ class ExpectedCommand:
         """A first entry rules out the earlier terms, which plain writes and shared batches wait for."""
         if not self.leader.complete:
             with suppress(StoreError):
-                self.leader.propose_empty()
+                propose_empty(self.leader)
 
     def redirect(self, member: int) -> None:
         """Another replica leads, which serves as well."""

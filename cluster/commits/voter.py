@@ -60,9 +60,9 @@ class Voter:
             if is_preferred:
                 self.election.redirect(self.member)
             self.election.after_resigning(self.member, self.answer)
-        elif self.log.leader not in (-1, self.member) and now_ms < self.log.lease_ms:
+        elif (holder := self.log.lease_holder()) not in (-1, self.member):
             self.send(Vote.LEASED, lease_left_ms=self.lease_left_ms(now_ms),
-                      holder=(self.log.leader + 1) * self.roster.is_responsive(self.log.leader))
+                      holder=(holder + 1) * self.roster.is_responsive(holder))
         elif self.election.is_leader_busy(self.member):
             self.send(Vote.LEASED, lease_left_ms=LOOK_AGAIN_MS, holder=member_in(self.log.promised) + 1)
         elif (rival := self.election.busy_rival(self.member)) >= 0:
@@ -100,8 +100,8 @@ class Voter:
             since_ms = self.election.turned_away_ms = now_ms
         if not current or now_ms >= since_ms + self.election.length_ms(timers.TURN_AWAY):
             return -1
-        if self.log.leader in current and self.coordinator.env.steady_ms() < self.log.lease_ms:
-            return int(self.log.leader)
+        if (holder := self.log.lease_holder()) in current:
+            return int(holder)
         return int(roster.me if roster.me in current else current[0])
 
     def grant(self, is_preferred: bool) -> None:

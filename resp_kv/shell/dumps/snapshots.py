@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, NamedTuple
 
+from cluster.commits.proposing import propose_empty
 from cluster.placement.databases import is_whole
 from cluster.placement.keys import KIND_BYTES, run_of, stored_key
 from cluster.versions.unix_time import UnixClock
@@ -162,7 +163,7 @@ class Snapshots:
         while leader.term == term and leader.complete == complete:
             self.check_held([leader.plan.partition])
             with turn(self.driver):
-                leader.propose_empty()
+                propose_empty(leader)
             await asyncio.sleep(ENTRY_LOOK_S)
         if leader.term != term:
             raise DumpFailed(DEPOSED)

@@ -11,6 +11,7 @@ import pytest
 
 from cluster.bus.wire import DEFINITE, MISSED, STORED, BadFrame, frame_of, split_frame
 from cluster.commits.log import TERMS, TERMS_PREFIX, ReplicaLog
+from cluster.commits.proposing import begin_leading, establish_term
 from cluster.errors import BrokenInvariant
 from cluster.placement.keys import stored_key
 from cluster.quorum import outcome
@@ -74,26 +75,26 @@ def accept_more_than_promised(nodes, _):
 
 def append_below_the_promise(nodes, _):
     leader = leader_at(nodes[0])
-    leader.begin(leader.plan, leader.term, [])
+    begin_leading(leader, leader.plan, leader.term, [])
     leader.log.promise(leader.term + 1)
-    leader.establish()
+    establish_term(leader)
 
 
 def repeat_an_index(nodes, _):
     leader = leader_at(nodes[0])
-    leader.begin(leader.plan, leader.term, [])
-    leader.establish()
+    begin_leading(leader, leader.plan, leader.term, [])
+    establish_term(leader)
 
 
 def begin_an_unpromised_term(nodes, _):
     leader = leader_at(nodes[0])
-    leader.begin(leader.plan, leader.term + 1, [])
+    begin_leading(leader, leader.plan, leader.term + 1, [])
 
 
 def begin_with_a_queue(nodes, _):
     hold_entry(nodes)
     leader = leader_at(nodes[0])
-    leader.begin(leader.plan, leader.term, [])
+    begin_leading(leader, leader.plan, leader.term, [])
 
 
 def choose_without_a_majority(nodes, _):

@@ -4,6 +4,7 @@ from contextlib import closing
 
 import pytest
 
+from cluster.commits.proposing import propose_empty
 from tests.resp_kv.faulty import FaultyNodes
 
 APPEND = "a"
@@ -44,6 +45,6 @@ def test_a_pause_ends_when_it_is_due(nodes):
 def test_an_empty_entry_completes_in_the_same_term(nodes):
     leader = nodes[0].logs.leaders[0]
     term, complete = leader.term, leader.complete
-    leader.propose_empty()
+    propose_empty(leader)
     nodes.wait_until(lambda: leader.complete > complete)
     assert leader.term == term

@@ -196,6 +196,5 @@ def test_followers_stay_bound_to_a_new_leader_while_it_recovers_and_its_first_co
         while not replies:
             cluster.wait_ms(10)
             unbound |= {node.coordinator.roster.me for node, log in zip(nodes, logs, strict=True)
-                        if log.accepted > old_term and log.leader >= 0
-                        and log.lease_ms <= node.coordinator.env.steady_ms()}
+                        if log.accepted > old_term and log.leader >= 0 and log.lease_holder() < 0}
         assert (replies, unbound) == ([1], set())

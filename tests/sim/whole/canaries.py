@@ -24,6 +24,7 @@ from unittest.mock import patch
 
 from cluster.commits.election import Election
 from cluster.commits.entries import tail_versions
+from cluster.commits.proposing import begin_leading
 from cluster.commits.votes import member_in
 from cluster.quorum import outcome
 from cluster.quorum.failure import refusal
@@ -107,8 +108,8 @@ class FallbacksCount(Honest):
 
 class UnpromisedTerm(Honest):
     def running(self):
-        return patch.object(Election, "take_office", lambda election, plan: election.leader.begin(
-            plan, election.term, []))
+        return patch.object(Election, "take_office", lambda election, plan: begin_leading(
+            election.leader, plan, election.term, []))
 
 
 class LeftStaged(Honest):

@@ -1,0 +1,1 @@
+cdef int send_staged(list entries, bytes body) except -1

@@ -10,7 +10,7 @@ from redis.exceptions import NoPermissionError
 from resp_kv.cli.connecting import environment
 from resp_kv.cli.connecting.causes import Remedies, network_cause, reason_of, tls_cause
 from resp_kv.cli.connecting.environment import TlsFiles
-from resp_kv.cli.connecting.links import Options, ask_once
+from resp_kv.cli.connecting.links import Options, ask_once, fields
 from resp_kv.cli.connecting.node_connection import NodeConnection, SharedContext
 from resp_kv.cli.connecting.tls_ports import TlsPorts
 from resp_kv.cli.connecting.urls import split_url, unquoted
@@ -87,7 +87,7 @@ class Members:
         """Ask the URL's node, which is a resp-kv. If it does not tell, the announced ports are used."""
         options = {**self.options, "decode_responses": True, "socket_timeout": ASK_S}
         with suppress(RedisError):
-            self.tls_ports.learn(dict(zip(row[::2], row[1::2])) for row in ask_once(options, "KV.NODES"))
+            self.tls_ports.learn(map(fields, ask_once(options, "KV.NODES")))
             self.seen.update(self.tls_ports.ports)
 
     def options_for(self, address: Address) -> dict[str, Any]:

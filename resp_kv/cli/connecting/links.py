@@ -90,6 +90,6 @@ def ask_once(options: Options, *words: str | bytes) -> Any:
         link.disconnect()
 
 
-def fields(reply: Any) -> dict[bytes, Any]:
+def fields(reply: Any) -> dict[Any, Any]:
     """Return a map, which RESP2 sends as a list."""
     return reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2]))

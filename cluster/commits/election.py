@@ -194,8 +194,9 @@ class Election:
             self.yielding.add(rival)
 
     def is_new_at_distance(self) -> bool:
-        """Return whether this node has just been elected by distant replicas. It does not hand over yet: the
-        commands that have waited for it have no time for a second election."""
+        """Return whether this node has just been elected by distant replicas. It does not resign yet for a
+        single replica, be it the preferred one or one that has voted for a rival: the commands that have
+        waited for it have no time for a second election."""
         return self.leader.role is Role.LEADER and self.env.monotonic_ms < self.began_ms + self.length_ms(
             timers.INTERIM) and self.is_distant()
 

@@ -4,7 +4,7 @@ takes round trips from the commands that wait."""
 import pytest
 
 from cluster.commits.logs import CLOSED, NOTICE
-from cluster.commits.votes import Role
+from cluster.commits.votes import MEMBER_BITS, Role
 from tests.sim.costs.cluster import simulated
 from tests.sim.costs.test_timers import errors_in
 
@@ -146,3 +146,20 @@ def test_a_leader_that_recovers_a_voters_tail_keeps_its_lease_although_its_own_l
         cluster.wait_until(lambda: command.outcome)
         cluster.wait_ms(4 * ROUND_TRIP_MS)
         assert election.leader.holds_lease()
+
+
+def test_one_follower_that_has_voted_for_the_loser_does_not_end_a_new_term():
+    """Commands wait for that term. The follower is brought back by an election after they have run."""
+    with simulated("aaabbb", ROUND_TRIP_MS) as cluster:
+        leader, *_, loser, follower = cluster.replicas_of("k", WHOLE)
+        election, log = election_at(cluster, leader), election_at(cluster, follower).log
+        client = cluster.connect(leader, WHOLE)
+        command = campaign(cluster, leader)
+        cluster.wait_until(lambda: command.outcome)
+        term = election.leader.term
+        log.promise(((term >> MEMBER_BITS) + 1) << MEMBER_BITS | loser)
+        assert [client.call("INCR", "k") for _ in range(2)] == [1, 2]
+        assert election.leader.term == term
+        cluster.wait_ms(12 * ROUND_TRIP_MS)
+        assert [client.call("INCR", "k") for _ in range(3)] == [3, 4, 5]
+        assert log.accepted == election.leader.term > term

@@ -33,7 +33,7 @@ from cluster.members.founding import Settings
 from cluster.members.system_time import SystemTime
 from cluster.members.timekeeper import Timekeeper
 from cluster.mending.mender import Mender
-from cluster.placement.cluster_version import CLOCK_SETTING, OLDEST, OVERLAPPED_SYNCS
+from cluster.placement.cluster_version import CLOCK_SETTING, HOLDS_IN_VOTES, OLDEST, OVERLAPPED_SYNCS
 from cluster.placement.document import DOCUMENT_FILE
 from cluster.placement.member import GONE
 from cluster.quorum import levels
@@ -128,7 +128,7 @@ class ClusterNode(membership.Events):
         self.repairer.saved_epoch = 0 if document is None else document.epoch
         self.coordinator.use_parts(self.hints, self.repairer, self.journal)
         self.standings = self.coordinator.standings = Standings(self.coordinator, self.locks)
-        self.coordinator.behind.topology = self
+        self.coordinator.behind.topology, self.coordinator.sweeps.is_down = self, self.is_down
         self.coordinator.remote.timekeeper = self.timekeeper
         self.connected = []                # by member: requests get there, and answers back
         self.told, self.plans = None, []   # the document that the parts go by, and what came of it
@@ -194,6 +194,7 @@ class ClusterNode(membership.Events):
         self.coordinator.leases.gaps.is_new = (
             self.membership.generation == 1 and not self.membership.founding.has_data)
         self.coordinator.defaults.overlaps_syncs = document.cluster_version >= OVERLAPPED_SYNCS
+        self.coordinator.sweeps.holds.go_with_votes = document.cluster_version >= HOLDS_IN_VOTES
         self.coordinator.leases.use_document(document)
         self.coordinator.leases.bypasses.note_unknown_levels()
         self.coordinator.use_members(list(document.counted_members), me, actor, plans)
@@ -334,6 +335,11 @@ class ClusterNode(membership.Events):
         """Whether requests get to a member and its answers back, as far as connections tell."""
         self.connected[member] = stands
         self.update_alive(member)
+
+    def is_down(self, member):
+        """Return whether no other member hears of this one either, as far as gossip tells."""
+        detector = self.membership.detector
+        return detector.states[member] == DOWN or detector.is_gone(member)
 
     def update_alive(self, member):
         """That a member cannot be reached is no evidence that it is down, while it was never met."""

@@ -67,6 +67,7 @@ cpdef enum:                # flags
     DELEGATED = 16         # of a forwarded write and its outcome: the coordinator may stamp it again
     ONCE = 8               # of a write at SERIAL, also forwarded: only the log may stamp it again
     VOUCHED = 2            # of a version: its replica knows that it is settled
+    UNLED = 4              # of a version: its replica knows of no leader but the reader
     ANNOUNCES = 1          # of a sweep: delete nothing yet, but hold the commands of the database
     WAS_MISSED = 1         # of an outcome: a command that has not seen the write has overtaken it
 

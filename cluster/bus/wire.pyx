@@ -29,7 +29,7 @@ from cluster.versions.state import DamagedState
 
 COMPLAINT_BYTES_MAX = 500
 cdef uint64_t TERMS_END = <uint64_t>1 << 62
-cdef Py_ssize_t NOTICE_BYTES = 21
+cdef Py_ssize_t NOTICE_BYTES = 21, HOLD_BYTES = 21
 REPLY_BYTES_MAX = 256 << 20        # a reply is not stored, and may hold many large values
 # Of the frames that may hold a whole command or entry. Links carry them in parts (shell/sockets/link.pyx).
 cdef Py_ssize_t LONG_BODY_BYTES_MAX = 288 << 20
@@ -201,7 +201,8 @@ cdef int check_frame(const Frame* frame) except -1:
         need(frame.header.since == 0 and frame.body_bytes != 0
              and frame.body_bytes % (16 if kind == GAPS_ARE else 8) == 0)
     elif kind == VOTE or kind == VOTED:
-        need(is_slot(frame) and 0 < frame.header.actor < TERMS_END and frame.header.annotation < TERMS_END
+        need(is_slot(frame) or (kind == VOTED and is_slot_with_holds(frame)))
+        need(0 < frame.header.actor < TERMS_END and frame.header.annotation < TERMS_END
              and frame.header.deadline_ms < TERMS_END)
     elif kind == APPEND:
         need(is_slot(frame))
@@ -252,6 +253,10 @@ cdef int check_key(const Frame* frame) except -1:
 cdef inline bint is_slot(const Frame* frame) noexcept:
     """Whether its key is a slot alone, as that of a bundle."""
     return frame.key_bytes == 2 and <uint8_t>frame.key[0] < SLOTS >> 8
+
+
+cdef inline bint is_slot_with_holds(const Frame* frame) noexcept:
+    return frame.key_bytes % HOLD_BYTES == 2 and <uint8_t>frame.key[0] < SLOTS >> 8
 
 
 cdef int check_row(const char* key, Py_ssize_t key_bytes, const Row* row) except -1:

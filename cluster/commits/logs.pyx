@@ -333,6 +333,7 @@ cdef class CommitLogs(FrameHandler):
             Voter(leader.election, member, link, header.term, header.since,
                   (header.known_term, header.last_index)).answer()
         else:
+            self.coordinator.sweeps.holds.take_from_vote(frame.key[2:frame.key_bytes])
             leader.election.receive(member, dict(header), frame.body[:frame.body_bytes])
         return 0
 

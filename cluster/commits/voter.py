@@ -113,6 +113,7 @@ class Voter:
         check_vote(self.election, self.member, self.term)
         if (tail := self.tail_to_send()) is not None:
             self.send(Vote.GRANTED if self.log.may_vote else Vote.ABSTAINED, tail,
+                      holds=self.coordinator.sweeps.holds.for_vote(),
                       known_term=self.log.accepted, last_index=self.log.last, flags=NO_ROOM * self.is_full())
         self.log.leader = self.member
         now_ms = self.coordinator.env.steady_ms()
@@ -149,7 +150,7 @@ class Voter:
             return True
         return False
 
-    def send(self, status: Vote, body: bytes = b"", **fields: int) -> None:
+    def send(self, status: Vote, body: bytes = b"", holds: bytes = b"", **fields: int) -> None:
         self.coordinator.env.answer_to(self.link, vote_frame(
-            "w", self.log, len(self.roster.plans), body, status=status, term=self.term,
+            "w", self.log, len(self.roster.plans), body, holds=holds, status=status, term=self.term,
             since=self.since, sent_hlc=self.coordinator.clock.last, **fields))

@@ -14,6 +14,7 @@ Both have a VoteHeader (bus/headers.pxd), and the partition's first slot as thei
     STATE       body: the state of its log (survey.py). It answers a VOTE whose since is 0, which asks for no
                 vote, and whose term numbers the question
 
+The key of GRANTED and ABSTAINED goes on with the voter's holds of flushes (requests/sweep_holds.pyx).
 Long records are left out unless the voter's log is more advanced than the candidate's.
 GRANTED and ABSTAINED have the flag NO_ROOM if the store has taken the promise, but would take no records.
 """
@@ -58,10 +59,10 @@ def positions_of(plan: Any, members: list[int]) -> int:
 
 
 def vote_frame(kind: str, log: Any, partitions: int, body: bytes = b"", flags: int = 0,
-               **fields: int) -> bytes:
+               holds: bytes = b"", **fields: int) -> bytes:
     """Return a frame of kind "v" or "w" about a ReplicaLog, with these fields of a VoteHeader."""
     fields = {PLACES_IN_HEADER.get(name, name): value for name, value in fields.items()}
     slot = log.partition * (SLOTS // partitions)
     flags |= LOCAL_LOG * log.is_local
-    frame: bytes = frame_of(kind, slot.to_bytes(2, "big"), body, flags=flags, **fields)
+    frame: bytes = frame_of(kind, slot.to_bytes(2, "big") + holds, body, flags=flags, **fields)
     return frame

@@ -24,4 +24,5 @@ CLIENT_PORT_BY_DEFAULT = 6     # members announce a cluster-client-port that no 
 SHARED_USERS = 6               # members without a record of users begin to share them, as founders do
 APPOINTED_MASTERS = 6          # SENTINEL FAILOVER, and the claims that follow from it
 CLOCK_SETTING = 6              # clients see the majority's system time, and the document has its shift
+HOLDS_IN_VOTES = 6             # a vote carries the voter's holds of flushes
 UPKEEP_GRANTS = 6              # a full cache's grant has a count beside its refusal

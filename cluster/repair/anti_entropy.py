@@ -152,6 +152,7 @@ class Repairer:
     def add_part(self, plan, where, partitions):
         part = self.parts[plan.partition] = Part(
             self.env, self.replica, plan, where, self.coordinator.roster.me, partitions, self.marks)
+        self.replica.note_compared(plan.partition, self.settled_hlc())     # before a restart, or by others
         spread_ms = self.env.random.random() * min(SPREAD_MS, self.options.interval_ms)
         part.due_ms = self.env.monotonic_ms + (0 if part.asked else FIRST_MS + spread_ms)
         return part
@@ -277,10 +278,17 @@ class Repairer:
         return max(0, self.clock.now_ms - margin_ms) << 16
 
     def limit(self, partition):
-        """Nothing from here on may be verified, whoever runs the round: this node keeps hints of it, or by
-        its own clock it may still be under way. So a clock that is ahead proves nothing of the future."""
+        """Nothing from here on may be verified, whoever runs the round: this node keeps hints of it, still
+        writes it, or by its own clock it may be under way. So a clock that is ahead proves nothing of the
+        future."""
         held = self.hold_back(partition)
-        return min(held or ENDLESS, self.settled_hlc())
+        return min(held or ENDLESS, self.settled_hlc(), self.coordinator.settled.own.until_hlc)
+
+    def promise_limit(self, partition):
+        """Return the `limit`, below which this replica takes no new plain write from now on."""
+        limit_hlc = self.limit(partition)
+        self.replica.note_compared(partition, limit_hlc)
+        return limit_hlc
 
     # -- rounds -------------------------------------------------------------------------------
 
@@ -517,7 +525,7 @@ class Repairer:
         """The partition need not be one that is here."""
         part = self.parts.get(partition) or self.tenures.leaving.get(partition)
         marks = (0, 0, 0) if part is None else (
-            part.line_hlc, part.verified_hlc, self.limit(partition))
+            part.line_hlc, part.verified_hlc, self.promise_limit(partition))
         if is_partial:
             marks = 0, 0, marks[2]
         since = self.assignments[partition].since if partition < len(self.assignments) else 0

@@ -21,7 +21,7 @@ there may have been no line yet.
 Why what is below the line may go, and stays away:
   - a version below the line that any replica had when it was proved, all have, or have something newer;
   - one that nobody had then can only arrive late: its coordinator's time-out had passed. Replica.apply
-    takes it for overwritten when its key is not known (any more);
+    refuses it, or takes it for overwritten when its key is not known (any more);
   - hints that are older hold the proof back (`Repairer.hold_back`).
 A replica that sees a late version before it has heard of the new line still has the tombstone: what may
 be purged is below *its own* line.

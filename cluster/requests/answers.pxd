@@ -4,7 +4,7 @@ from cluster.bus.wire cimport Frame, Header
 from cluster.environment cimport Environment
 from cluster.leases.leases cimport Leases
 from cluster.requests.commits cimport Commits
-from cluster.requests.sweeps cimport SweepHolds
+from cluster.requests.sweep_holds cimport SweepHolds
 from cluster.settling.settled cimport Settled
 from cluster.storage.replica cimport Replica
 from cluster.versions.hlc cimport Clock

@@ -16,7 +16,7 @@ from cluster.bus.wire cimport (
     ACKNOWLEDGE, ANNOUNCES, APPLIED, AWAITED, BESIDE, BUNDLE, DRIFTED, EXECUTE, HINT, HINTED, INSISTS, INTENT,
     LAST_ROUND, MISSED, NOTHING, PASSES_PINS, QUIET, READ, REFUSED, REPLY, SAME, STALE, STRICT, SUPERSEDED,
     SWEEP, TOMBSTONE, VERSION, VOUCHED, WRITE, Header, make_frame, row_in, take_frame, versions_in, zero,
-    BEFORE_SYNC, WORKING,
+    BEFORE_SYNC, UNLED, WORKING,
 )
 from cluster.errors import StoreError
 from cluster.leases.bypasses cimport BYPASSED
@@ -189,7 +189,8 @@ cdef class Answers:
             return self.acknowledge(member, link, frame, DRIFTED, 0,
                                     self.clock.doubt(frame.header.hlc).encode())
         if frame.header.flags & ANNOUNCES:
-            self.sweep_holds.announce(database, frame.header.actor, frame.header.annotation)
+            self.sweep_holds.announce(database, frame.header.actor, frame.header.annotation,
+                                      frame.header.sent_hlc)
             return self.acknowledge(member, link, frame, SUPERSEDED, self.clock.last, b"")
         try:
             self.replica.sweep(database, frame.header.hlc, frame.header.actor)
@@ -237,6 +238,9 @@ cdef class Answers:
         if frame.header.flags & INTENT:
             self.leases.grantor.intents.note(frame.key[:frame.key_bytes], member,
                                              self.leases.grantor.granted_ms(frame.header.timeout_ms))
+        elif not frame.header.flags & HINTED and (
+                not self.settled.knows_other_leader(self.roster.plan_of(frame.key), member)):
+            header.flags |= UNLED
         if answer != FOUND or (frame.header.flags & HINTED and handed_over(&row)):
             header.status = NOTHING
             return self.env.answer(link, make_frame(VERSION, &header, b"", 0, b"", 0))

@@ -254,9 +254,9 @@ cdef class Consulting(Course):
         if not needs_settling(key) or self.reads.settled.allows(
                 self.roster.plan_of(key), level, key, size, &row):
             return shown(&row, self.env.clock.now_ms)
-        if not is_plain_write(&row) or has_passed(row.expiry, self.env.clock.now_ms):
-            return ON_DISK
-        return proposed(&row, self.env.clock.now_ms)
+        if has_passed(row.expiry, self.env.clock.now_ms):
+            return None
+        return proposed(&row, self.env.clock.now_ms) if is_plain_write(&row) else ON_DISK
 
     cdef int find_out(self, AnswerSheet answers, bytes key, const Frame* frame) except -1:
         cdef Owed owed = Owed.__new__(Owed)

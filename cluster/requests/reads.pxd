@@ -37,7 +37,11 @@ cdef class Read(Request):
     cdef uint32_t loading                   # of those: this node has to read the answer from its disk
     cdef readonly uint32_t equal, stale     # have what was read, or lack it
     cdef uint32_t vouching                  # know that their version is settled
+    cdef uint32_t unled                     # know of no leader at another node than this one
     cdef uint32_t beat                      # of the leases, when they were asked
+    cdef uint64_t asked_ms                  # the time of day then
+    cdef uint64_t renewed_until_ms          # renewals of deadlines up to this one had ended by then
+    cdef bint is_repeated                   # since it has met a deadline that had passed
     cdef readonly bint sloppy               # hints count for its level
     cdef readonly bint is_unsettled         # it has succeeded, but only the commit log may show its version
 

@@ -20,7 +20,7 @@ cimport cython
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
 from cluster.bus.roster cimport has_local_log
 from cluster.bus.wire cimport (
-    HINTED, INTENT, NOTHING, READ, REFUSED, SAME, SOLE, VERSION, VOUCHED, Frame, Header, complaint_in,
+    HINTED, INTENT, NOTHING, READ, REFUSED, SAME, SOLE, UNLED, VERSION, VOUCHED, Frame, Header, complaint_in,
     make_frame, row_in, version_frame, zero,
 )
 from cluster.errors import StoreError
@@ -164,7 +164,8 @@ cdef class Reads(Course):
         cdef Need need = request.tally.need
         if self.env.broken_invariant is not None:
             return self.requests.end_halted(request)
-        request.beat = self.holder.beat
+        request.beat, request.asked_ms = self.holder.beat, self.clock.now_ms
+        request.renewed_until_ms = max(request.renewed_until_ms, self.settled.renewed_until_ms(request.plan))
         if need.leased and request.level != 1 and not request.flags & (SOLE | SHOWS_ANY) and (
                 self.is_covered(request)):
             request.state, request.tally.need = UNDER_LEASE, request.plan.need(1, False)
@@ -382,6 +383,7 @@ cdef class Reads(Course):
             if frame.header.status == SAME:
                 take_offered(request, &row)
             request.vouching |= <uint32_t>(frame.header.flags & VOUCHED != 0) << position
+            request.unled |= <uint32_t>(frame.header.flags & UNLED != 0) << position
             self.take_version(request, position, frame.header.status != NOTHING, &row)
         return self.judge(request)
 
@@ -584,7 +586,7 @@ cdef class Reads(Course):
         request.sloppy = self.roster.is_sloppy(plan, database_in(request), request.level, request.flags)
         request.tally.begin()
         request.asked = request.equal = request.stale = request.hedged = 0
-        request.loading = request.stood_in = request.vouching = 0
+        request.loading = request.stood_in = request.vouching = request.unled = 0
         request.state, request.found = ASKING, False
         request.value = request.text = request.doubtful = None
         self.held.pop(request.id, None)

@@ -6,6 +6,11 @@ read ends as `is_unsettled`, and its command is repeated in the commit log, whic
 
 Whatever was shown before the read began was settled, so the read has found that version or a later one. It
 therefore need not look again after its wait.
+
+That does not hold for a key that has expired, since a command from before the deadline may still bring it
+back. Its leader was elected by a majority, so one replica of any other majority knows of that term. Such a
+key is therefore shown only by a read that has begun when all renewals were known to have ended. A read that
+finds this out only from its answers is repeated once.
 """
 
 cimport cython
@@ -14,10 +19,11 @@ from cluster.bus.wire cimport Frame
 from cluster.leases.holder cimport Holder
 from cluster.quorum.plan cimport Plan
 from cluster.requests.pending cimport Requests
-from cluster.requests.reads cimport SHOWS_ANY, UNDER_LEASE, Read, conclude, is_step_of_write, lend
+from cluster.requests.reads cimport ASKING, SHOWS_ANY, UNDER_LEASE, Read, conclude, is_step_of_write, lend
 from cluster.requests.request cimport Request
 from cluster.settling.own_stamps cimport Listener
-from cluster.settling.settled cimport Settled, is_plain_write, needs_settling
+from cluster.settling.settled cimport Settled, is_ordered, is_plain_write, needs_settling
+from cluster.versions.expiry cimport deadline_or_never
 from cluster.versions.row cimport Row, is_held
 from libc.stdint cimport uint64_t
 
@@ -47,6 +53,8 @@ cdef class SettlingReads(Reads):
         if not request.found:
             return conclude(self, request)
         lend(request, &row)
+        if may_be_renewed(self, request, &row):
+            return end_expired(self, request, &row)
         if is_held(&row) or is_allowed(self.settled, request, &row):
             return conclude(self, request)
         wait = WriteWait.__new__(WriteWait)
@@ -71,6 +79,32 @@ cdef bint is_allowed(Settled settled, Read request, const Row* row) except -1:
     return True
 
 
+cdef inline bint may_be_renewed(Reads reads, Read request, const Row* row) except -1:
+    """Return whether a record has expired, and the answers of a read may lack its renewal."""
+    if not request.renewed_until_ms < deadline_or_never(row.expiry) <= reads.clock.now_ms:
+        return False
+    return is_ordered(request.plan, request.level)
+
+
+cdef int end_expired(Reads reads, Read request, const Row* row) except -1:
+    """Go on with a read whose record `may_be_renewed`."""
+    cdef Settled settled = reads.settled
+    cdef Plan plan = request.plan
+    if request.state == UNDER_LEASE and not request.is_repeated and request.level != SERIAL:
+        reads.ask_others(request)
+        return reads.judge(request)
+    if request.state == ASKING and request.tally.need.met(
+            request.unled | (1 << plan.mine if plan.mine >= 0 else 0)):
+        settled.unled_ms[plan.partition] = request.asked_ms
+    if request.is_repeated or (settled.is_expiry_open(plan, request.level, request.key, row)
+                               and not request.equal & request.vouching):
+        return end_unsettled(reads, request)
+    reached("a read of an expired key is repeated")
+    request.is_repeated, request.renewed_until_ms = True, deadline_or_never(row.expiry)
+    reads.requests.renumber(request)
+    return reads.requests.begin_again(request)
+
+
 cdef int end_unsettled(Reads reads, Read request) except -1:
     reached("a read leaves a version to the log")
     request.is_unsettled = True
@@ -90,7 +124,8 @@ cdef class WriteWait(Listener):
         request.course = self.reads
         self.reads.take_back(request)
         lend(request, &row)
-        if is_settled and self.reads.settled.allows_ended(request.plan, request.level, request.key, &row):
+        if is_settled and not may_be_renewed(self.reads, request, &row) and (
+                self.reads.settled.allows_ended(request.plan, request.level, request.key, &row)):
             return conclude(self.reads, request)
         return end_unsettled(self.reads, request)
 

@@ -4,6 +4,7 @@ from cluster.leases.grantor cimport Grantor
 from cluster.requests.commits cimport Commits
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request
+from cluster.requests.sweep_holds cimport SweepHolds
 from cluster.requests.write cimport StampedRequest
 from cluster.settling.settled cimport Settled
 from cluster.storage.replica cimport Replica
@@ -22,39 +23,25 @@ cdef class Sweep(StampedRequest):
     cdef object answers                    # its SweepTally
     cdef uint64_t announced_hlc            # names it before it has a stamp
     cdef uint64_t announced_ms             # when that round began
-    cdef int visits
+    cdef uint64_t hold_ms                  # for how long it holds the database from then on
+    cdef int announcements
     cdef list hidden_partitions            # whose leaders only hear of it by a visit
+    cdef list deposed                      # silent members that the visits have found to lead nothing
+    cdef uint64_t swept_ms                 # when enough members had swept, or 0
     cdef bint has_missed_command           # a logged command has a later stamp than this round
     cdef uint32_t lease_left_ms            # of the longest lease that those who answered have given
     cdef uint64_t wait_until_ms            # for those who have not answered; 0: it does not wait yet
 
 
-cdef class SweepHolds:
-    cdef Environment env
-    cdef uint64_t rounds                   # of all sweeps that have come here
-    # for each database:
-    cdef uint64_t[256] last_round
-    cdef uint64_t[256] written_hlc         # no logged command has a later stamp
-    cdef uint64_t[256] emptied_hlc         # of the last sweep that was later than all of them
-    cdef uint64_t[256] held_hlc            # of the last sweep that has held it
-    cdef uint64_t[256] held_until_ms
-    cdef dict announced                    # (database, actor, announced hlc) -> until when it is held
-    cdef void note_write(self, const char* key) noexcept
-    cdef bint is_held(self, const char* key) except -1
-    cdef bint is_any_swept(self, dict keys, uint64_t rounds) except -1
-    cdef int announce(self, int database, uint64_t actor, uint64_t announced_hlc) except -1
-    cdef bint admit(self, int database, uint64_t hlc) except -1
-    cdef int release(self, int database, uint64_t actor, uint64_t announced_hlc, uint64_t hlc) except -1
-
-
 cdef class Sweeps(Course):
-    cdef SweepHolds holds
+    cdef readonly SweepHolds holds
     cdef Requests requests
     cdef readonly Roster roster
     cdef Commits commits
     cdef Grantor grantor
     cdef Settled settled
     cdef object log
+    cdef public object is_down
     cdef Environment env
     cdef Replica replica
     cdef Clock clock

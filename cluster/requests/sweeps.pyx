@@ -11,13 +11,16 @@ A flush gets one stamp, before it deletes anything. So a first round *announces*
 
 1. Each node *holds* the logged commands of the database, and tells its clock. A command with a later stamp
    than the flush would otherwise survive, with all that it was built on.
-2. The partitions of members that do not answer are visited (resp_kv/routing/execute/flush_visits.py). If that
-   takes long, both steps are repeated, since a hold ends by itself.
+2. The partitions of members that do not answer are visited (resp_kv/routing/execute/flush_visits.py). Leaders
+   that are elected later get the hold with their votes (sweep_holds.pyx). If all that takes long, both steps
+   are repeated, since a hold ends by itself.
 3. The flush is stamped above all these clocks, and so above all acknowledged writes. The nodes delete what is
    older, and are then released. Reads show that once the flush has ended (cluster/settling/settled.pyx).
 
-A node answers MISSED if one of its commands has a later stamp all the same, since it began to lead after the
-visit, or has outlasted its hold. The sweep is then repeated with a new stamp.
+A hold may end too soon all the same. A node then answers MISSED if one of its commands has a later stamp. At
+a level that promises one order, the flush fails: commands may have seen its stamp, and a second one would
+undo them. It also fails if it has outlasted its holds, and a member that may lead has not answered. At the
+other levels it is repeated with a new stamp.
 """
 
 from contextlib import suppress
@@ -26,15 +29,14 @@ from types import SimpleNamespace
 
 cimport cython
 from cluster.bus.headers cimport AckHeader, take_header
-from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
-from cluster.bus.roster cimport has_local_log, is_logged_level
+from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, ANNOUNCES, APPLIED, AWAITED, INSISTS, LAST_ROUND, MISSED, QUIET, STALE, SUPERSEDED, SWEEP,
     Frame, Header, complaint_in, make_frame, zero,
 )
 from cluster.errors import StoreError
 from cluster.leases.grants cimport LEASE_MS
-from cluster.placement.keys cimport DATABASE_AT, WHOLE
+from cluster.placement.keys cimport WHOLE
 from cluster.quorum.need cimport Need
 from cluster.quorum.plan cimport EVERYONE, Plan
 from cluster.quorum.tally cimport Tally
@@ -42,8 +44,9 @@ from cluster.requests.request cimport Sink
 from cluster.requests.write cimport UNSENT, may_restamp
 from cluster.settling.account cimport ALL_KEYS, Stamps
 from cluster.settling.own_stamps cimport SUCCEEDED
+from cluster.settling.settled cimport is_ordered
 from cpython.bytes cimport PyBytes_AS_STRING
-from libc.stdint cimport uint8_t, uint32_t
+from libc.stdint cimport uint32_t
 
 from cluster.branches import reached
 from cluster.bus.wire import frame_of
@@ -55,7 +58,10 @@ from cluster.timing import timers
 cdef enum:
     OWN = 1                    # the positions of a sweep's Tally, as bits
     OTHERS = 2
-    VISITS_MAX = 3
+    ANNOUNCEMENTS_MAX = 3
+
+NOT_HELD = refusal("TIMEOUT the flush could not reach the leaders of all keys in time")
+OUTLASTED = "TIMEOUT the flush took so long that commands may have kept some keys; it may still take effect"
 
 
 @cython.no_gc
@@ -63,70 +69,12 @@ cdef class Sweep(StampedRequest):
     """In either state a time-out leaves its outcome unknown."""
 
 
-cdef class SweepHolds:
-    """Keeps the commands that this node runs as a leader on one side of each sweep."""
-
-    def __init__(self, Environment env):
-        self.env, self.announced = env, {}
-
-    cdef void note_write(self, const char* key) noexcept:
-        """A logged command has just stamped a version of a stored key."""
-        self.written_hlc[<uint8_t>key[DATABASE_AT]] = self.env.clock.last
-
-    cdef bint is_held(self, const char* key) except -1:
-        cdef uint64_t until_ms = self.held_until_ms[<uint8_t>key[DATABASE_AT]]
-        if self.announced:
-            now_ms = self.env.steady_ms()
-            self.announced = {name: end_ms for name, end_ms in self.announced.items() if now_ms < end_ms}
-            if <uint8_t>key[DATABASE_AT] in [name[0] for name in self.announced]:
-                return True
-        return until_ms != 0 and self.env.steady_ms() < until_ms
-
-    cdef bint is_any_swept(self, dict keys, uint64_t rounds) except -1:
-        """Return whether the database of one of these stored keys has been swept since so many rounds."""
-        cdef bytes key
-        if rounds != self.rounds:
-            for key in keys:
-                if self.last_round[<uint8_t>key[DATABASE_AT]] > rounds:
-                    return True
-        return False
-
-    cdef int announce(self, int database, uint64_t actor, uint64_t announced_hlc) except -1:
-        """Hold a database until a flush has got its stamp and has ended."""
-        self.last_round[database] = self.rounds = self.rounds + 1
-        self.announced[database, actor, announced_hlc] = (
-            self.env.steady_ms() + self.env.timers.anywhere(timers.SWEEP_HOLD))
-        return 0
-
-    cdef bint admit(self, int database, uint64_t hlc) except -1:
-        """Hold a database for a round of a sweep. Return False if another round is needed."""
-        if hlc <= self.emptied_hlc[database]:
-            return True
-        self.last_round[database] = self.rounds = self.rounds + 1
-        self.held_hlc[database] = max(self.held_hlc[database], hlc)
-        self.held_until_ms[database] = self.env.steady_ms() + self.env.timers.anywhere(timers.SWEEP_HOLD)
-        if self.written_hlc[database] >= hlc:
-            return False
-        self.emptied_hlc[database] = hlc
-        return True
-
-    def note_flush(self, int database):
-        """A commit log has flushed a database, so what commands have read of it is outdated."""
-        self.last_round[database] = self.rounds = self.rounds + 1
-
-    cdef int release(self, int database, uint64_t actor, uint64_t announced_hlc, uint64_t hlc) except -1:
-        """The sweep with this stamp is over. A later one may still be under way."""
-        if hlc >= self.held_hlc[database]:
-            self.held_until_ms[database] = 0
-        self.announced.pop((database, actor, announced_hlc), None)
-        return 0
-
-
 cdef class Sweeps(Course):
-    """`log` is the FlushLog, or None at a node that runs no commands."""
+    """`log` is the FlushLog, or None at a node that runs no commands. `is_down(member)` tells whether nobody
+    hears of a member, so that it cannot be elected."""
 
     def __init__(self, Requests requests, Settled settled, Commits commits):
-        self.settled, self.grantor, self.holds = settled, settled.grantor, SweepHolds(requests.env)
+        self.settled, self.grantor, self.holds = settled, settled.grantor, SweepHolds(requests.roster)
         self.requests, self.roster, self.commits = requests, requests.roster, commits
         self.env, self.replica, self.clock = requests.env, settled.replica, requests.env.clock
 
@@ -152,7 +100,7 @@ cdef class Sweeps(Course):
     def hear_as_leader(self, int database, uint64_t actor, uint64_t announced_hlc, uint64_t hlc):
         """Take what a visit brings. Nothing is stored while its job runs."""
         if hlc == 0:
-            self.holds.announce(database, actor, announced_hlc)
+            self.holds.announce(database, actor, announced_hlc, self.clock.last)
         elif self.clock.believes(hlc):
             self.env.call_later(0, partial(self.sweep_as_leader, database, actor, announced_hlc, hlc))
 
@@ -176,7 +124,8 @@ cdef class Sweeps(Course):
         if request.hlc == 0:
             request.state, request.wait_until_ms = ANNOUNCING, 0
             request.announced_hlc = request.announced_hlc or self.clock.tick()
-            request.announced_ms = self.env.steady_ms()
+            request.announced_ms, request.deposed = self.env.steady_ms(), []
+            request.announcements += 1
         return self.send_round(request)
 
     cdef int begin_again(self, Request any_request) except -1:
@@ -201,12 +150,15 @@ cdef class Sweeps(Course):
         answers.begin()
         name_sweep(&header, request, self.roster.actor)
         header.request, header.sent_hlc = request.id, header.hlc - 1       # (see Answers.receive_sweep)
+        if request.state == ANNOUNCING:
+            header.sent_hlc = self.clock.tick()
+            request.hold_ms = self.holds.length_ms(request.announced_hlc, header.sent_hlc)
         header.since = request.plan.since
         header.flags = ANNOUNCES if request.state == ANNOUNCING else (
             AWAITED | LAST_ROUND | INSISTS * (request.state == INSISTING))
         frame = make_frame(SWEEP, &header, PyBytes_AS_STRING(request.key), 1, b"", 0)
         if request.state == ANNOUNCING:
-            self.holds.announce(request.key[0], self.roster.actor, request.announced_hlc)
+            self.holds.announce(request.key[0], self.roster.actor, request.announced_hlc, header.sent_hlc)
             tally.take(OWN if self.roster.me in answers.members else 0)
         else:
             sweep_here(self, request)
@@ -237,7 +189,7 @@ cdef class Sweeps(Course):
             answers.take(member)
         elif status in (SUPERSEDED, MISSED) and self.clock.believes(ack.newest_hlc):
             answers.take(member)               # it has swept what is older
-            request.has_missed_command |= status == MISSED
+            request.has_missed_command |= status == MISSED and member not in request.deposed
             request.newest_hlc = max(request.newest_hlc, ack.newest_hlc)
         else:
             answers.refuse(member)
@@ -264,8 +216,14 @@ cdef class Sweeps(Course):
         if request.answers.enough():
             if request.state == ANNOUNCING:
                 return self.end_announcement(request)
+            request.swept_ms = request.swept_ms or self.env.steady_ms()
+            if not request.has_missed_command and self.waits_for_leases(request):
+                return 0
+            if self.is_ordered(request) and (request.has_missed_command or self.is_overdue(request)):
+                reached("a flush has outlasted a hold")
+                return self.finish(request, TIMED_OUT, OUTLASTED)
             if not request.has_missed_command:
-                return 0 if self.waits_for_leases(request) else self.finish(request, SUCCESS, None)
+                return self.finish(request, SUCCESS, None)
             if not may_restamp(request):
                 return self.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
             reached("an announced flush is stamped again")
@@ -286,29 +244,49 @@ cdef class Sweeps(Course):
             self.look_again_in(request, self.env.timers.anywhere(timers.SWEEP_ANSWER))
         if request.answers.open and self.env.steady_ms() < request.wait_until_ms:
             return 0
-        silent = members_in(request.answers.everywhere & ~request.answers.acks)
-        if not silent or self.log is None or request.key[0] >= WHOLE or not is_logged_level(
-                self.roster.plans[0], request.level) or has_local_log(self.roster.plans[0], request.level):
+        if not self.is_ordered(request):
             return self.sweep_once(request)
+        silent = silent_members(request)
+        if not silent:
+            return self.sweep_while_held(request)
         reached("a flush visits leaders")
-        request.state, request.visits = VISITING, request.visits + 1
+        request.state = VISITING
         self.requests.await_timeout(request)
-        self.log.visit([plan.partition for plan in self.roster.plans if set(silent) & set(plan.replicas)],
-                       flush_of(request, self.roster.actor),
-                       partial(self.end_visits, request, request.visits, silent))
+        partitions = [plan.partition for plan in self.roster.plans if set(silent) & set(plan.replicas)]
+        self.log.visit(partitions, flush_of(request, self.roster.actor),
+                       partial(self.end_visits, request, request.announcements, partitions))
         return 0
 
-    def end_visits(self, Sweep request, int visits, list silent, dict leaders):
-        if request.result != OPEN or request.state != VISITING or request.visits != visits:
+    def end_visits(self, Sweep request, int announcements, list partitions, dict leaders):
+        if request.result != OPEN or request.state != VISITING or request.announcements != announcements:
             return
+        silent = silent_members(request)
         request.hidden_partitions = [partition for partition, leader in leaders.items() if leader in silent]
-        is_held = 2 * (self.env.steady_ms() - request.announced_ms) < self.env.timers.anywhere(
-            timers.SWEEP_HOLD)
+        if len(leaders) == len(partitions) and self.holds.go_with_votes:
+            request.deposed = [member for member in silent if member not in leaders.values()]
         self.requests.await_timeout(request)
-        if is_held or visits == VISITS_MAX:
-            self.sweep_once(request)
-        else:
-            self.requests.begin_again(request)
+        self.sweep_while_held(request)
+
+    def sweep_while_held(self, Sweep request):
+        """Sweep while half of the holds' time is left, and otherwise announce the flush again."""
+        if 2 * (self.env.steady_ms() - request.announced_ms) < request.hold_ms:
+            return self.sweep_once(request)
+        if request.announcements < ANNOUNCEMENTS_MAX:
+            return self.requests.begin_again(request)
+        if self.may_miss_leader(request):
+            return self.finish(request, TIMED_OUT, NOT_HELD)
+        return self.sweep_once(request)
+
+    def is_ordered(self, Sweep request):
+        return self.log is not None and request.key[0] < WHOLE and is_ordered(
+            self.roster.plans[0], request.level)
+
+    def is_overdue(self, Sweep request):
+        """Return whether a leader that has not answered may have gone on before the keys were deleted."""
+        return request.swept_ms >= request.announced_ms + request.hold_ms and self.may_miss_leader(request)
+
+    def may_miss_leader(self, Sweep request):
+        return not all(map(self.is_down, silent_members(request)))
 
     def sweep_once(self, Sweep request):
         request.state, request.wait_until_ms = SWEEPING, 0
@@ -394,6 +372,10 @@ cdef void name_sweep(Header* header, Sweep request, uint64_t actor) noexcept:
     zero(header)
     header.hlc, header.actor = request.hlc or request.announced_hlc, actor
     header.annotation = request.announced_hlc
+
+
+cdef list silent_members(Sweep request):
+    return members_in(request.answers.everywhere & ~request.answers.acks)
 
 
 cdef tuple flush_of(Sweep request, uint64_t actor):

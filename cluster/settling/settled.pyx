@@ -7,6 +7,8 @@ then a read without the log must not show it. Versions do not store this. It fol
     a plain write or a flush   by the account of the process that has stamped it (account.pyx), or because a
                                logged command has committed it with a receipt (atomic/seen_writes.pyx)
     the work of a command      by how far the partition's log is complete, since a leader stamps in order
+    a deadline that has passed when no command can renew it any more: the log is complete beyond it, or a
+                               majority has known of no leader since (requests/settling_reads.pyx)
     anything old               by the proof of anti-entropy that all replicas have it
 
 All of this is in memory, and whatever is not known counts as unsettled. reports.pyx spreads the knowledge.
@@ -14,7 +16,6 @@ docs/decisions/0061-plain-writes.md has the argument.
 """
 
 cimport cython
-from cluster.bus.roster cimport has_local_log, is_logged_level
 from cluster.leases.grants cimport UNDECIDED
 from cluster.settling.account cimport has_succeeded
 from cluster.settling.own_stamps cimport SUCCEEDED, WEAKLY, Ending
@@ -58,16 +59,42 @@ cdef class Settled:
         if is_reported(self, key, row) and level != SERIAL:
             return True
         if has_version(self, plan.partition, key, size, row, level == SERIAL) and not (
-                has_expiry(row.expiry) and is_expiry_open(self, plan, level, key[:size], row)):
+                has_expiry(row.expiry) and self.is_expiry_open(plan, level, key[:size], row)):
             return True
-        return not is_logged_level(plan, level) or has_local_log(plan, level)
+        return not is_ordered(plan, level)
 
     cdef bint allows_ended(self, Plan plan, int level, bytes key, const Row* row) except -1:
         """`allows` for a plain write that has succeeded, as its writer has just said."""
         cdef Account account = self.account_of(row.actor)
         if level == SERIAL and (account is None or row.hlc <= account.weak_hlc):
             return False
-        return not is_expiry_open(self, plan, level, key, row)
+        return not self.is_expiry_open(plan, level, key, row)
+
+    cdef bint is_expiry_open(self, Plan plan, int level, bytes key, const Row* row) except -1:
+        """Return whether a command that ran before a record's deadline may still renew it, or is in flight
+        with other keys. At SERIAL, no key may return at a node whose clock is behind either."""
+        cdef uint64_t deadline_ms = deadline_or_never(row.expiry), now_ms = self.clock.now_ms
+        cdef uint64_t margin_ms = 2 * self.clock.drift_ms_max
+        if level == SERIAL and deadline_ms and deadline_ms < now_ms + margin_ms < deadline_ms + 2 * margin_ms:
+            return True
+        if not self.renewed_until_ms(plan) < deadline_ms <= now_ms:
+            return False
+        if plan.mine < 0 or self.knows_other_leader(plan, self.roster.me) or (
+                plan.count > 1 and self.unled_ms[plan.partition] < deadline_ms):
+            return True
+        return self.replica.staged_hlc(key) != 0 or key in self.replica.tied
+
+    cdef uint64_t renewed_until_ms(self, Plan plan) noexcept:
+        """Return up to which deadline all renewals of a partition's keys are known to have ended."""
+        cdef uint64_t logged_ms = logged_until(self, plan.partition) >> LOGICAL_BITS
+        if plan.mine >= 0 and self.grantor.given[plan.partition].leaders[0]:
+            return logged_ms
+        return max(logged_ms, self.unled_ms[plan.partition])
+
+    cdef bint knows_other_leader(self, Plan plan, int member) noexcept:
+        """Return whether this replica knows of an open term, unless that is of the replica `member`."""
+        cdef int leader = self.grantor.given[plan.partition].leaders[0]
+        return leader != 0 and (leader != member + 1 or plan.position(member) < 0)
 
     cdef bint is_log_quiet(self, Plan plan, bytes key) except -1:
         """Return whether this replica sees no sign of an entry that a failure has left undecided. A read at
@@ -173,24 +200,6 @@ cdef inline bint has_version(Settled settled, int partition, const char* key, ui
 
 cdef inline uint64_t logged_until(Settled settled, int partition) noexcept:
     return max(settled.complete_hlc[partition] + 1, settled.replica.verified[partition]) - 1
-
-
-cdef bint is_expiry_open(Settled settled, Plan plan, int level, bytes key, const Row* row) except -1:
-    """Return whether a command that ran before a record's deadline may still renew it, or is in flight with
-    other keys. At SERIAL, no key may return at a node whose clock is behind either."""
-    cdef uint64_t deadline_ms = deadline_or_never(row.expiry), now_ms = settled.clock.now_ms
-    cdef uint64_t margin_ms = 2 * settled.clock.drift_ms_max
-    cdef int leader
-    if level == SERIAL and deadline_ms and deadline_ms < now_ms + margin_ms < deadline_ms + 2 * margin_ms:
-        return True
-    if not logged_until(settled, plan.partition) >> LOGICAL_BITS < deadline_ms <= now_ms:
-        return False
-    if plan.mine < 0:
-        return True
-    leader = settled.grantor.given[plan.partition].leaders[0]
-    if leader != settled.roster.me + 1:
-        return leader != 0
-    return settled.replica.staged_hlc(key) != 0 or key in settled.replica.tied
 
 
 cdef inline uint64_t digest_of(const char* key, uint32_t size, uint64_t hlc, uint64_t actor) noexcept:

@@ -32,6 +32,7 @@ cdef class Replica(ChangedKeys):
     cdef public uint64_t declined          # those that a full disk had no room for
     cdef uint64_t[SLOTS + 1] dirty             # a bit for each leaf of a slot: written to (merkle.pyx)
     cdef uint64_t[SLOTS + 1] verified          # by partition: everything before is the same on all replicas
+    cdef uint64_t[SLOTS + 1] compared          # by partition: a proof may say that of what is before
     cdef uint64_t[SLOTS + 1] lines             # by partition: what was purged may be below
     cdef uint8_t[SLOTS + 1] refilling          # by partition: its data was lost, reads are refused
     cdef uint8_t[SLOTS + 1] closed             # by partition: nothing is taken in

@@ -31,6 +31,10 @@ since; so it is taken only where that version, or what replaced it, is known. A 
 and merely has a slow clock stamps its blind write again. Only anti-entropy, from a replica that took part
 in the proof, may bring such a version: then it was lost here.
 
+**A proof stays true.** Reads show what is below a proof as settled (settling/settled.pyx). So once a replica
+has compared a partition up to some time, it refuses earlier plain writes that are new to it, unless they come
+from a replica that has them.
+
 **A sweep is a version** (FLUSHALL, FLUSHDB): the replica remembers its dot for each database, and answers
 for a key that it does not know that it was deleted then. Else nothing at all would be its answer, and lose
 against a value elsewhere that was overwritten long before. Whoever missed a sweep hears of it when replicas
@@ -60,6 +64,7 @@ from cluster.versions.fields cimport Dot, Input, below
 from cluster.versions.parcels cimport unpack
 from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, is_held, newest_in
 from cluster.versions.head cimport is_head
+from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.joining cimport without_late, without_replaced, without_ripe
 from cluster.versions.marker cimport lacks_live_value
 from cluster.versions.purging cimport credible, is_below, is_outlived
@@ -167,8 +172,8 @@ cdef class Replica(ChangedKeys):
             hlc == self.swept_hlc[database] and actor < self.swept_actor[database]))
 
     cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row, bint is_awaited) except -1:
-        """TAKEN, OLDER or COLD; also UNSEEN or STAGED if it `is_awaited`. Raises FromTheFuture, WriteRefused,
-        Refilling, DamagedStore, DamagedState."""
+        """TAKEN, OLDER or COLD; also UNSEEN or STAGED if it `is_awaited`. Raises FromTheFuture, TooLate,
+        WriteRefused, Refilling, DamagedStore, DamagedState."""
         cdef Row there
         cdef int answer
         if not self.clock.believes(newest_in(row)):
@@ -258,6 +263,8 @@ cdef class Replica(ChangedKeys):
                 reached("a staged command has missed two writes")
             self.newest_hlc = staged_hlc
             return STAGED
+        if row.hlc < self.compared[slot_of(key) >> self.slot_shift] and is_awaited and is_newest:
+            check_in_time(self, key)
         if is_newest or is_there:
             if is_newest or annotated_later(
                     row.annotation, row.expiry, there.annotation, there.expiry) or (
@@ -605,6 +612,11 @@ cdef class Replica(ChangedKeys):
         self.verified[partition] = verified_hlc
         self.use_line(partition, line_hlc)
 
+    def note_compared(self, int partition, uint64_t hlc):
+        """Note that a proof may cover what this replica has of a partition before this timestamp."""
+        if hlc > self.compared[partition] or not self.clock.believes(self.compared[partition]):
+            self.compared[partition] = hlc
+
     def use_line(self, int partition, uint64_t line_hlc):
         self.lines[partition] = line_hlc if not self.closed[partition] else NEVER
 
@@ -685,6 +697,13 @@ class FromTheFuture(StoreFault):
         super().__init__(f"ERR {doubt}")
 
 
+class TooLate(StoreFault):
+    """A plain write has arrived after repair has compared the writes of its time. It was not stored."""
+
+    def __init__(self):
+        super().__init__("TIMEOUT the write has reached a replica long after its time-out")
+
+
 class Closed(StoreFault):
     """What an earlier tenure of the partition has left is being dropped, or the new one is not stored."""
 
@@ -704,6 +723,14 @@ class Unapplied(Refilling):
 
     def __init__(self):
         super().__init__("has restarted, and waits for an election that decides its last writes")
+
+
+cdef int check_in_time(Replica replica, const char* key) except -1:
+    """Raise TooLate for a write from before a comparison, unless a wrong clock has dated that."""
+    if replica.compared[slot_of(key) >> replica.slot_shift] >> LOGICAL_BITS < replica.clock.now_ms:
+        reached("a write arrives after a comparison")
+        raise TooLate
+    return 0
 
 
 cdef uint64_t least_hlc(const Row* row) except? 0:

@@ -2,6 +2,8 @@
 
 import pytest
 
+from cluster.bus.wire import ANNOUNCES, QUIET
+from resp_kv.routing.execute.flush_visits import VISIT_REQUEST
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes, parsed
 
 FIELDS = " ".join(f"field{number} 1" for number in range(100))
@@ -94,3 +96,88 @@ def test_a_second_round_deletes_no_half_of_a_transaction(nodes, asked):
     assert nodes.finish(flush) == b"OK" and all(map(nodes.finish, transactions))
     total, *parts = [int(number or 0) for number in nodes.ask(0, "MGET {t}total {t}a {t}b")]
     assert total == sum(parts)
+
+
+def is_sweep(frame):
+    """Return whether a frame is of a flush's second round, or is a visit with its stamp."""
+    if frame.kind == "X":
+        return frame.body.startswith(VISIT_REQUEST) and not frame.body.endswith(bytes(8))
+    return frame.kind == "D" and not frame.header["flags"] & ANNOUNCES
+
+
+def announce_flush(nodes, asked):
+    """Begin a flush whose second round waits on its way, in `nodes.lost`. Its client gets all errors."""
+    nodes.lost.clear()
+    nodes.lose_frames(is_sweep)
+    flush = nodes.begin(asked, "KV.CONSISTENCY WRITE QUORUM", "FLUSHDB")
+    nodes.wait_until(lambda: nodes.lost)
+    return flush
+
+
+def deliver_sweeps(nodes, *targets):
+    frames = [frame for frame in nodes.lost if frame[1] in targets and frame[3][8:9] == b"D"]
+    nodes.lose_frames(lambda frame: is_sweep(frame) and frame.target not in targets)
+    nodes.deliver_late(frames)
+
+
+@pytest.mark.parametrize("is_heard_later", [True, False])
+def test_a_leader_that_is_elected_between_the_two_rounds_is_held_too(nodes, is_heard_later):
+    """Node 0 hears nothing of the flush, and takes over from the leader that the flush has visited."""
+    assert nodes.ask(3, "SET n 1000") == b"OK"
+    nodes.split([0], [1, 2, 3])
+    assert nodes.ask(1, "INCR n") == 1001
+    flush = announce_flush(nodes, 3)
+    nodes.split([0, 1, 2], [1, 2, 3])
+    counted = count_later(nodes, "INCR n")
+    assert nodes[0].logs.stats()["commit_logs_led"] == 1
+    if is_heard_later:
+        nodes.split(range(4))
+    deliver_sweeps(nodes, 1, 2, *[0] * is_heard_later)
+    assert (nodes.finish(flush), nodes.finish(counted), nodes.ask(1, "GET n")) == (b"OK", 1, b"1")
+    assert nodes[3].coordinator.sweeps.restamps == 0
+
+
+def test_a_flush_that_has_outlasted_its_hold_undoes_no_command_that_has_seen_it(nodes):
+    """The leader runs one command without the flush. It runs the next when it has read the flush."""
+    assert nodes.ask(0, "SET n 1000", "SET m 1000") == b"OK"
+    flush = announce_flush(nodes, 3)
+    nodes.wait_ms(700)
+    assert nodes.ask(0, "INCR n") == 1001
+    nodes.lose_frames(lambda frame: frame.target == 3 or (frame.kind == "D" and frame.target == 0))
+    sweeps, nodes.lost = nodes.lost, []
+    nodes.deliver_late(sweeps)
+    answers = list(nodes.lost)
+    assert nodes.ask(0, "INCR m") == 1
+    nodes.lose_frames()
+    nodes.deliver_late(answers)
+    assert str(nodes.finish(flush)).startswith("TIMEOUT the flush took so long")
+    assert nodes.ask(1, "GET m") == b"1"
+
+
+def test_a_late_flush_does_not_succeed_without_an_answer_of_the_leader(nodes):
+    prepare(nodes, *COUNTERS[0])
+    nodes.split([0, 1, 2], [1, 2, 3])
+    flush = announce_flush(nodes, 3)
+    nodes.wait_ms(700)
+    assert nodes.ask(0, "INCR n") > 1000
+    deliver_sweeps(nodes, 1, 2)
+    assert str(nodes.finish(flush)).startswith("TIMEOUT the flush took so long")
+
+
+def test_a_flush_whose_visits_are_slow_holds_for_longer(nodes):
+    prepare(nodes, *COUNTERS[0])
+    nodes.split([0, 1, 2], [1, 2, 3])
+    nodes.lose_frames(lambda frame: frame.kind == "Y" and frame.target == 3)
+    flush = nodes.begin(3, "FLUSHDB")
+    while not flush.is_done():
+        replies, nodes.lost = nodes.lost, []
+        nodes.wait_ms(350)
+        nodes.deliver_late(replies)
+    nodes.lose_frames()
+    assert (nodes.finish(flush), nodes.ask(1, "INCR n")) == (b"OK", 1)
+
+
+def test_a_vote_brings_no_hold_of_a_flush_that_the_winner_has_seen_end(nodes):
+    nodes.lose_frames(lambda frame: frame.kind == "D" and frame.target != 0 and frame.header["flags"] & QUIET)
+    assert nodes.ask(3, "FLUSHDB") == b"OK" and nodes.lost
+    assert nodes.begin(0, "INCR n").is_done()

@@ -33,7 +33,12 @@ from cluster.members.founding import Settings
 from cluster.members.system_time import SystemTime
 from cluster.members.timekeeper import Timekeeper
 from cluster.mending.mender import Mender
-from cluster.placement.cluster_version import CLOCK_SETTING, HOLDS_IN_VOTES, OLDEST, OVERLAPPED_SYNCS
+from cluster.placement.cluster_version import (
+    CLOCK_SETTING,
+    HOLDS_IN_VOTES,
+    OLDEST,
+    OVERLAPPED_SYNCS,
+)
 from cluster.placement.document import DOCUMENT_FILE
 from cluster.placement.member import GONE
 from cluster.quorum import levels

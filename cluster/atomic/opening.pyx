@@ -13,6 +13,7 @@ Otherwise the node has missed writes, or the head is a merge. Then it fetches fr
 The command keeps its lock meanwhile, and other commands go on.
 """
 
+from functools import partial
 from itertools import chain, islice
 
 from cluster.bus.waits cimport FOR_DISK_READ, FOR_LOCK, FOR_REPLICA
@@ -203,11 +204,7 @@ cdef class Opening:
         is_refilling = replica.refilling[plan.partition]
         may_stop = has_witness(head) and not self.view.reads_all
         mine = 0 if is_refilling else 1 << plan.mine
-
-        def is_matched():
-            index = replica.indexes.of(prefix)
-            return may_stop and index.cursor is None and index.checksum == head.checksum
-
+        is_matched = partial(self.is_caught_up, prefix, head, may_stop)
         starts = [0] if is_refilling else [verified_hlc]
         if may_stop and not is_refilling:
             known = replica.indexes.of(prefix)
@@ -226,6 +223,10 @@ cdef class Opening:
             answered = yield from self.wait_for(plan, prefix, mine, is_matched, replica.fetch_items(
                 plan, wanted & ~(1 << plan.mine), since_hlc or 0, prefix[:-KIND_BYTES], prefix + b"\xff"))
         self.asked[stored] = answered, bool(wanted) and plan.need(self.view.source.level, False).met(answered)
+
+    def is_caught_up(self, bytes prefix, Head head, bint may_stop):
+        index = self.replica().indexes.of(prefix)
+        return may_stop and index.cursor is None and index.checksum == head.checksum
 
     def wait_for(self, Plan plan, bytes prefix, uint32_t mine, is_enough, fetch):
         """Wait for a Fetch, and return the replicas that have given all. Raises StoreError if they are too

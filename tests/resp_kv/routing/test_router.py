@@ -240,17 +240,12 @@ def test_commands_leave_no_cycles_behind(nodes, number):
     commands = ["INCR a", "HSET h f v", "HSET large f v", "INCR h", "MULTI", "LPUSH l v", "EXEC"]
     client = nodes.clients[number]
     client.run("HSET", "large", *range(600))
-
-    def left_by_a_round():
-        gc.collect()
-        for _ in range(100):
-            client.pipeline(*commands)
-        return gc.collect()
-
+    gc.collect()
     gc.disable()
     try:
-        # The commands would leave their cycles in each round. What earlier tests leave comes once.
-        assert min(left_by_a_round() for _ in range(4)) < 100
+        for _ in range(100):
+            client.pipeline(*commands)
+        assert gc.collect() < 100
     finally:
         gc.enable()
 

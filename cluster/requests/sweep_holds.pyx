@@ -75,10 +75,11 @@ cdef class SweepHolds:
         """Hold what a voter holds, unless this node has heard of the end of that flush."""
         for database, actor, announced_hlc, left_ms in HOLD.iter_unpack(holds):
             name = database, actor, announced_hlc
-            if name not in self.announced and announced_hlc > self.released.get((database, actor), 0):
+            end_ms = self.now_ms() + min(left_ms, self.length_ms(0, announced_hlc))
+            if end_ms > self.announced.get(name, 0) and announced_hlc > self.released.get(name[:2], 0):
                 reached("a vote brings the hold of a flush")
                 self.note_flush(database)
-                self.announced[name] = self.now_ms() + min(left_ms, self.length_ms(0, announced_hlc))
+                self.announced[name] = end_ms
 
     cdef bint admit(self, int database, uint64_t hlc) except -1:
         """Hold a database for a round of a sweep. Return False if another round is needed."""

@@ -199,7 +199,7 @@ class Progress:
 
     def __init__(self, missing: list[Extension], changed: list[Extension]) -> None:
         self.weights = {ext.name: OVERHEAD_BYTES + sum(map(os.path.getsize, sources_of(ext) & {*ext.sources}))
-                        for ext in [*missing, *changed]}
+                        for ext in changed}
         self.total = (TRANSLATING * sum(self.weights[ext.name] for ext in missing)
                       + COMPILING * sum(self.weights[ext.name] for ext in changed))
         self.done = FORKING.Value("q")

@@ -196,7 +196,7 @@ cdef class Reads(Course):
                                plan.here)
         cdef Read request = Read.__new__(Read)
         self.requests.add(request, self, alone, sink, 1, timeout_ms)
-        request.key, request.tally.need = key, alone.need(1, False)
+        request.key, request.tally.need, request.flags = key, alone.need(1, False), SHOWS_ANY
         if not self.roster.alive[member]:
             self.requests.finish(request, NO_QUORUM, "it cannot be reached")
             return

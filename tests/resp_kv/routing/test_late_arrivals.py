@@ -74,6 +74,15 @@ def test_an_expired_key_costs_one_read_of_a_quorum_and_no_election(nodes, asked)
     assert frames_of(nodes, "Rva", asked, "GET other", "GET k") == (None, 0)
 
 
+@pytest.mark.parametrize("asked", [0, 2])
+def test_where_still_asks_each_replica_for_an_expired_key(nodes, asked):
+    nodes.ask(0, "SET k v PX 200")
+    nodes.wait_ms(300)
+    nodes.ask(0, "INCR {k}other")
+    where = nodes.ask(asked, "KV.WHERE k")
+    assert len({row[1] for row in where[where.index(b"replicas") + 1]}) == 3
+
+
 # -- writes -----------------------------------------------------------------------------------------
 
 def test_a_failed_write_that_arrives_after_a_proof_is_not_shown_and_then_lost(nodes):

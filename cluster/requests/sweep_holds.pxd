@@ -13,7 +13,7 @@ cdef class SweepHolds:
     cdef uint64_t[256] held_hlc            # of the last sweep that has held it
     cdef uint64_t[256] held_until_ms
     cdef dict announced                    # (database, actor, announced hlc) -> until when it is held
-    cdef dict released                     # (database, actor) -> the last announced hlc that has ended
+    cdef dict released                     # the last of these names whose flushes have ended
     cdef uint64_t now_ms(self) except? 0
     cdef void note_write(self, const char* key) noexcept
     cdef bint is_held(self, const char* key) except -1

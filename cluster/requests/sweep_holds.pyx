@@ -15,10 +15,10 @@ from cluster.placement.keys cimport DATABASE_AT
 from cluster.versions.hlc cimport LOGICAL_BITS
 from libc.stdint cimport uint8_t
 
-from cluster.branches import reached
 from cluster.timing import timers
 
 HOLD = Struct("<BQQI")
+RELEASED_MAX = 1024
 
 
 cdef class SweepHolds:
@@ -34,6 +34,8 @@ cdef class SweepHolds:
     def length_ms(self, uint64_t announced_hlc, uint64_t hlc):
         """Return how long a flush holds its database if it is announced again at the time `hlc`."""
         cdef uint64_t age_ms = (max(hlc, announced_hlc) - announced_hlc) >> LOGICAL_BITS
+        if not self.go_with_votes:         # at cluster version 5, some members hold no longer
+            age_ms = 0
         return self.roster.env.timers.anywhere(timers.SWEEP_HOLD) + 2 * min(
             age_ms, self.roster.defaults.write_timeout_ms)
 
@@ -61,9 +63,14 @@ cdef class SweepHolds:
 
     cdef int announce(self, int database, uint64_t actor, uint64_t announced_hlc, uint64_t hlc) except -1:
         """Hold a database until a flush has got its stamp and has ended."""
-        self.last_round[database] = self.rounds = self.rounds + 1
-        self.announced[database, actor, announced_hlc] = self.now_ms() + self.length_ms(announced_hlc, hlc)
+        self.hold((database, actor, announced_hlc), self.length_ms(announced_hlc, hlc))
         return 0
+
+    def hold(self, tuple name, uint64_t length_ms):
+        """Hold a database for a flush, unless the end of that has come first."""
+        if name not in self.released:
+            self.note_flush(name[0])
+            self.announced[name] = max(self.announced.get(name, 0), self.now_ms() + length_ms)
 
     def for_vote(self):
         """Return the holds that a vote carries."""
@@ -72,14 +79,8 @@ cdef class SweepHolds:
                          if now_ms < end_ms and self.go_with_votes])
 
     def take_from_vote(self, bytes holds):
-        """Hold what a voter holds, unless this node has heard of the end of that flush."""
         for database, actor, announced_hlc, left_ms in HOLD.iter_unpack(holds):
-            name = database, actor, announced_hlc
-            end_ms = self.now_ms() + min(left_ms, self.length_ms(0, announced_hlc))
-            if end_ms > self.announced.get(name, 0) and announced_hlc > self.released.get(name[:2], 0):
-                reached("a vote brings the hold of a flush")
-                self.note_flush(database)
-                self.announced[name] = end_ms
+            self.hold((database, actor, announced_hlc), min(left_ms, self.length_ms(0, announced_hlc)))
 
     cdef bint admit(self, int database, uint64_t hlc) except -1:
         """Hold a database for a round of a sweep. Return False if another round is needed."""
@@ -102,5 +103,7 @@ cdef class SweepHolds:
         if hlc >= self.held_hlc[database]:
             self.held_until_ms[database] = 0
         self.announced.pop((database, actor, announced_hlc), None)
-        self.released[database, actor] = max(self.released.get((database, actor), 0), announced_hlc)
+        self.released[database, actor, announced_hlc] = None
+        if len(self.released) > RELEASED_MAX:
+            del self.released[next(iter(self.released))]
         return 0

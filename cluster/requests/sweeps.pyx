@@ -18,9 +18,9 @@ A flush gets one stamp, before it deletes anything. So a first round *announces*
    older, and are then released. Reads show that once the flush has ended (cluster/settling/settled.pyx).
 
 A hold may end too soon all the same. A node then answers MISSED if one of its commands has a later stamp. At
-a level that promises one order, the flush fails: commands may have seen its stamp, and a second one would
-undo them. It also fails if it has outlasted its holds, and a member that may lead has not answered. At the
-other levels it is repeated with a new stamp.
+a level that promises one order, the flush fails unless that node is known to lead nothing: commands may have
+seen its stamp, and a second one would undo them. It also fails if it has outlasted its holds, and a member
+that may lead has not answered. At the other levels it is repeated with a new stamp.
 """
 
 from contextlib import suppress
@@ -119,7 +119,7 @@ cdef class Sweeps(Course):
         if not answers.is_met_by(mask_of(filter(self.roster.is_alive, answers.members))):
             text = (f"NOQUORUM deleting a whole database needs write level {levels.text_of(request.level)} "
                     f"for every key, and {self.missing(answers)} cannot be reached")
-            return self.requests.finish(request, NO_QUORUM, (
+            return self.finish(request, NO_QUORUM, (
                 refusal(text) if request.exposure == UNSENT else f"{text}; it may still take effect"))
         if request.hlc == 0:
             request.state, request.wait_until_ms = ANNOUNCING, 0
@@ -189,7 +189,7 @@ cdef class Sweeps(Course):
             answers.take(member)
         elif status in (SUPERSEDED, MISSED) and self.clock.believes(ack.newest_hlc):
             answers.take(member)               # it has swept what is older
-            request.has_missed_command |= status == MISSED and member not in request.deposed
+            request.has_missed_command |= status == MISSED and not self.leads_nothing(request, member)
             request.newest_hlc = max(request.newest_hlc, ack.newest_hlc)
         else:
             answers.refuse(member)
@@ -285,6 +285,11 @@ cdef class Sweeps(Course):
         """Return whether a leader that has not answered may have gone on before the keys were deleted."""
         return request.swept_ms >= request.announced_ms + request.hold_ms and self.may_miss_leader(request)
 
+    def leads_nothing(self, Sweep request, int member):
+        """Return whether the visits have deposed a member, and it would still be held if it had won again.
+        None of its later stamps can then take effect."""
+        return member in request.deposed and self.env.steady_ms() < request.announced_ms + request.hold_ms
+
     def may_miss_leader(self, Sweep request):
         return not all(map(self.is_down, silent_members(request)))
 
@@ -297,7 +302,8 @@ cdef class Sweeps(Course):
         return self.send_round(request)
 
     cdef int finish(self, Sweep request, int result, failure) except -1:
-        self.release(request)
+        if request.announced_hlc:
+            self.release(request)
         if result == SUCCESS and self.env.broken_invariant is None:
             for member in request.answers.members:
                 self.requests.stamps.has_news[member] = True
@@ -351,6 +357,7 @@ cdef class Sweeps(Course):
             self.judge(request)
 
     cdef object give_up(self, Request request):
+        self.release(request)
         return outcome.timed_out(self.roster, weakest_part(request), True)
 
     # -- who has something --------------------------------------------------------------------

@@ -221,8 +221,8 @@ cdef class Writes(Course):
         return self.send_to_rest(request)
 
     cdef int apply_chosen(self, Write request) except -1:
-        """Apply a chosen entry of a commit log (commits/leader.pyx) here, and at the replicas that are not
-        about to answer for it."""
+        """Apply a chosen entry of a commit log (commits/replication.pyx) here, and at the replicas that are
+        not about to answer for it."""
         request.enter(STORING, self.env)
         request.beat = self.leases.holder.beat
         if not self.has_newest_plan(request):

@@ -137,6 +137,19 @@ def test_a_leader_that_is_elected_between_the_two_rounds_is_held_too(nodes, is_h
     assert nodes[3].coordinator.sweeps.restamps == 0
 
 
+def test_a_deposed_leader_that_has_won_again_and_outlasted_its_hold_is_believed(nodes):
+    assert nodes.ask(3, "SET n 1000") == b"OK"
+    nodes.split([0], [1, 2, 3])
+    assert nodes.ask(1, "INCR n") == 1001
+    flush = announce_flush(nodes, 3)
+    nodes.split([0, 1, 2], [1, 2, 3])
+    nodes.wait_ms(600)
+    assert nodes.ask(0, "INCR n") == 1002
+    nodes.split(range(4))
+    deliver_sweeps(nodes, 0, 1, 2)
+    assert str(nodes.finish(flush)).startswith("TIMEOUT the flush took so long")
+
+
 def test_a_flush_that_has_outlasted_its_hold_undoes_no_command_that_has_seen_it(nodes):
     """The leader runs one command without the flush. It runs the next when it has read the flush."""
     assert nodes.ask(0, "SET n 1000", "SET m 1000") == b"OK"
@@ -175,6 +188,14 @@ def test_a_flush_whose_visits_are_slow_holds_for_longer(nodes):
         nodes.deliver_late(replies)
     nodes.lose_frames()
     assert (nodes.finish(flush), nodes.ask(1, "INCR n")) == (b"OK", 1)
+
+
+def test_a_flush_that_times_out_ends_its_holds(nodes):
+    nodes.split([0, 1, 2], [1, 2, 3])
+    nodes.lose_frames(lambda frame: frame.kind == "Y" and frame.target == 3)
+    assert str(nodes.ask(3, "FLUSHDB")).startswith("TIMEOUT")
+    nodes.lose_frames()
+    assert not any(nodes[number].coordinator.sweeps.holds.for_vote() for number in (1, 2, 3))
 
 
 def test_a_vote_brings_no_hold_of_a_flush_that_the_winner_has_seen_end(nodes):

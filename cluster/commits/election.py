@@ -89,6 +89,7 @@ class Election:
         self.establish_until_ms = self.recovery_ms = 0
         self.long_commands = 0                                 # under way here (atomic/long_command.py)
         self.follows_open_term = False                         # of this node's last victory
+        self.owes_term = False                                 # see `note_higher_term`
         self.long_vote: tuple[int, Any] | None = None          # the term and link of the last one sent
         self.is_proceeding = self.has_changed = False
         self.surveys: dict[int, Survey] = {}                   # by the number of their current round
@@ -200,6 +201,25 @@ class Election:
         return self.leader.role is Role.LEADER and self.env.monotonic_ms < self.began_ms + self.length_ms(
             timers.INTERIM) and self.is_distant()
 
+    def note_higher_term(self) -> None:
+        """A follower has voted for a rival, and only a new term brings it back. A new distant leader owes it
+        that term for a while. If the others are no majority, its entry fails anyway."""
+        if self.is_new_at_distance():
+            self.owes_term = True
+            self.proceed()
+        else:
+            self.leader.drain()
+
+    def begin_owed_term(self) -> None:
+        """Resign, and campaign even without a command. Plain writes may wait for that follower, which would
+        leave the election to others for several turns."""
+        if self.leader.role is Role.LEADER:
+            self.leader.drain()
+            return
+        self.owes_term = False
+        if self.log.is_closed:             # it has voted for nobody since
+            self.establish_until_ms = self.env.monotonic_ms + self.length_ms(timers.ESTABLISH)
+
     def expects_rivals(self) -> bool:
         """Return whether this node is such a leader, and has to expect rivals: the term before has not
         ended in order, or another replica is preferred. Its followers must turn them away too, since their
@@ -210,6 +230,8 @@ class Election:
     def tick(self) -> None:
         if not self.roster.is_patient(self.plan):
             self.refuse_overdue()
+        if self.owes_term and not self.is_new_at_distance():
+            self.begin_owed_term()
         self.proceed()
         if self.expects_rivals():          # once per tick, since a near majority answers at once
             self.renew_lease()
@@ -271,7 +293,7 @@ class Election:
         finally:
             self.is_proceeding = False
         self.leader.is_awaited = bool(self.waiters or self.deferred or self.pauses or self.establish_until_ms
-                                      or self.expects_rivals())
+                                      or self.owes_term or self.expects_rivals())
         if self.leader.is_awaited:
             self.logs.campaigns[self] = None
         else:
@@ -466,7 +488,7 @@ class Election:
         check_victory(self, plan, best)
         needs_own_vote = not (self.may_spare_promise() and self.are_others_enough(plan))
         term, tail = self.term, tail_versions(best.tail)
-        self.term, self.ballots = 0, {}
+        self.term, self.ballots, self.owes_term = 0, {}, False
         if any(version.newest_hlc >> 16 > self.env.clock.now_ms + WRONG_CLOCK_MS for version in tail):
             tail = []                      # no replica would take it, so it would block the log
         self.recovery_ms = self.env.monotonic_ms + RECOVER_AGAIN_MS if tail else 0

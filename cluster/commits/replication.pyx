@@ -104,10 +104,8 @@ cdef class ReplicatedEntry(Entry):
             if self.is_applying() and not request.is_blocked():
                 leader.writes.send_to(request, bit)
         self.judge(request)
-        # Only a new term brings such a follower back. If the others are no majority, the entry fails anyway.
-        if status == HIGHER_TERM and leader.term == self.head.term and (
-                not leader.election.is_new_at_distance()):
-            leader.drain()
+        if status == HIGHER_TERM and leader.term == self.head.term:
+            leader.election.note_higher_term()
         return 0
 
     cdef int judge(self, Request any_request) except -1:

@@ -149,7 +149,8 @@ def test_a_leader_that_recovers_a_voters_tail_keeps_its_lease_although_its_own_l
 
 
 def test_one_follower_that_has_voted_for_the_loser_does_not_end_a_new_term():
-    """Commands wait for that term. The follower is brought back by an election after they have run."""
+    """Commands wait for that term. The follower is brought back afterwards, although no command asks
+    for that: plain writes may need it."""
     with simulated("aaabbb", ROUND_TRIP_MS) as cluster:
         leader, *_, loser, follower = cluster.replicas_of("k", WHOLE)
         election, log = election_at(cluster, leader), election_at(cluster, follower).log
@@ -160,6 +161,5 @@ def test_one_follower_that_has_voted_for_the_loser_does_not_end_a_new_term():
         log.promise(((term >> MEMBER_BITS) + 1) << MEMBER_BITS | loser)
         assert [client.call("INCR", "k") for _ in range(2)] == [1, 2]
         assert election.leader.term == term
-        cluster.wait_ms(12 * ROUND_TRIP_MS)
-        assert [client.call("INCR", "k") for _ in range(3)] == [3, 4, 5]
-        assert log.accepted == election.leader.term > term
+        cluster.wait_ms(14 * ROUND_TRIP_MS)
+        assert log.accepted == election.log.accepted > term and not log.is_undecided

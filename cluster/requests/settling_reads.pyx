@@ -99,7 +99,6 @@ cdef int end_expired(Reads reads, Read request, const Row* row) except -1:
     if request.is_repeated or (settled.is_expiry_open(plan, request.level, request.key, row)
                                and not request.equal & request.vouching):
         return end_unsettled(reads, request)
-    reached("a read of an expired key is repeated")
     request.is_repeated, request.renewed_until_ms = True, deadline_or_never(row.expiry)
     reads.requests.renumber(request)
     return reads.requests.begin_again(request)

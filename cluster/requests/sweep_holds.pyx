@@ -86,7 +86,7 @@ cdef class SweepHolds:
         """Hold a database for a round of a sweep. Return False if another round is needed."""
         if hlc <= self.emptied_hlc[database]:
             return True
-        self.last_round[database] = self.rounds = self.rounds + 1
+        self.note_flush(database)
         self.held_hlc[database] = max(self.held_hlc[database], hlc)
         self.held_until_ms[database] = self.now_ms() + self.length_ms(hlc, hlc)
         if self.written_hlc[database] >= hlc:

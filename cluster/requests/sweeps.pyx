@@ -220,7 +220,6 @@ cdef class Sweeps(Course):
             if not request.has_missed_command and self.waits_for_leases(request):
                 return 0
             if self.is_ordered(request) and (request.has_missed_command or self.is_overdue(request)):
-                reached("a flush has outlasted a hold")
                 return self.finish(request, TIMED_OUT, OUTLASTED)
             if not request.has_missed_command:
                 return self.finish(request, SUCCESS, None)

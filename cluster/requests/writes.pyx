@@ -19,7 +19,6 @@ from functools import partial
 
 from cluster.bus.headers cimport WriteHeader, clear_header, take_header
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, SUCCESS
-from cluster.bus.roster cimport has_local_log, is_logged_level
 from cluster.bus.waits cimport FOR_DISK_READ, FOR_LOCK, begin_wait, end_wait
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, DELEGATED, HINTED, MISSED, OUTCOME, PASSES_PINS,
@@ -41,6 +40,7 @@ from cluster.requests.write cimport (
     may_restamp, restampable, yields)
 from cluster.settling.account cimport Stamps, bit_of
 from cluster.settling.own_stamps cimport SUCCEEDED, WEAKLY
+from cluster.settling.settled cimport is_ordered
 from cluster.storage.missed_writes cimport missed_in
 from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN
 from cluster.versions.row cimport Row
@@ -593,8 +593,7 @@ cdef int open_stamps(Writes writes, Write request) except -1:
 cdef inline bint is_at_majority(Roster roster, Write request) except -1:
     """Return whether a write that has succeeded has a majority of all replicas. Another coordinator does not
     say whether it has counted fallbacks, so that is assumed while this node would."""
-    if request.level != QUORUM and (
-            not is_logged_level(request.plan, request.level) or has_local_log(request.plan, request.level)):
+    if request.level != QUORUM and not is_ordered(request.plan, request.level):
         return False
     if request.target < 0 and not request.was_forwarded:
         return request.tally.need.met(request.tally.acks)

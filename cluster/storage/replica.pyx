@@ -728,7 +728,6 @@ class Unapplied(Refilling):
 cdef int check_in_time(Replica replica, const char* key) except -1:
     """Raise TooLate for a write from before a comparison, unless a wrong clock has dated that."""
     if replica.compared[slot_of(key) >> replica.slot_shift] >> LOGICAL_BITS < replica.clock.now_ms:
-        reached("a write arrives after a comparison")
         raise TooLate
     return 0
 

@@ -194,11 +194,13 @@ class BlockedClient:
 
     # -- peek ---------------------------------------------------------------------------------
 
-    def peek(self) -> None:
+    def peek(self, shows_any: bool = False) -> None:
+        """If it `shows_any` version, its client is only shown what the leader then finds."""
         self.is_busy, router = True, self.blocked.router
         args = self.args if self.tried is self.keys else divided(
             self.command, self.args, [[key[PREFIX_BYTES:] for key in self.tried]])[0]
         dry_run = DryRun(router.job_of(self.client, self.command, args), self.found_empty)
+        dry_run.shows_any = shows_any or self.command.is_write
         router.run_unlocked(dry_run, ScatterGather(1, lambda _, error: self.peeked(dry_run, error)).slot(0))
 
     def peeked(self, dry_run: "DryRun", error: Any) -> None:
@@ -209,7 +211,9 @@ class BlockedClient:
             self.client.node.observers.tell_misses(self.client, dry_run.missed)
         if error is None and self.command.name == "xread" and not dry_run.is_left:
             self.note_streams(dry_run)
-        if error == UNSETTLED:
+        if error == UNSETTLED and not self.is_new:     # a vain read at the leader would repeat its misses
+            self.peek(shows_any=True)
+        elif error == UNSETTLED:
             self.read_at_coordinators()
         elif error is not None:
             self.failed(error, error.is_transient)
@@ -223,7 +227,7 @@ class BlockedClient:
                 self.wait(dry_run.seen)
         elif pops(self.command):
             self.pop(dry_run.touched)
-        elif self.command.is_write or self.has_keys_together:
+        elif dry_run.shows_any or self.has_keys_together:
             self.read_at_coordinators()
         else:
             self.finish_reading(dry_run.reply)
@@ -258,8 +262,7 @@ class BlockedClient:
         """Return whether a peek stands for a run of the command: it begins the wait, or gives the reply."""
         if error is not None:
             return not error.is_transient
-        return self.is_new if dry_run.reply is BLOCKED else not (
-            self.command.is_write or self.has_keys_together)
+        return self.is_new if dry_run.reply is BLOCKED else not (dry_run.shows_any or self.has_keys_together)
 
     def read_at_coordinators(self) -> None:
         """Read the streams at their leaders. `$` is replaced by the id that it stands for."""
@@ -489,7 +492,6 @@ class DryRun(Job):
         self.is_left = False             # it was not run, because `touched` are large or held
         self.seen: Versions = {}
         self.missed: list[bytes] = []    # the keys that get the event `keymiss`
-        self.shows_any = job.row.is_write          # its client is only shown what the leader then finds
 
     def run_for(self, context: Any, view: Any) -> Any:
         view.overlay.passes_marks = True

@@ -57,4 +57,7 @@ def waits():
     for line in ("BLMOVE a {a}b LEFT LEFT 0; RPUSH a x", "XREAD BLOCK 0 STREAMS a b 0 0; XADD a 1 f 1"):
         waiting, write = commands_of(line)
         yield [Blocking(waiting), write]
+    yield [*EMPTY, [b"SET", b"b", b"1"]]           # an expiry is not settled at once, so the leader reads
+    yield [[b"PEXPIRE", b"b", Soon(b"EXISTS", b"b")]]
+    yield [Blocking(waiting), write]
     yield commands_of("WATCH b; SET b 1; MULTI; GET c; GET d; EXEC")

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from cluster.quorum.failure import NOTHING_DONE, Failure, refusal, with_remark
+from cluster.quorum.outcome import GIVEN_UP
 from resp_kv.advice import LARGE_TRANSACTION
 from resp_kv.commands.routes import Route
 from resp_kv.resp.encoding import encoded_reply
@@ -215,8 +216,15 @@ class Group:
         if any(answer.verdict == Verdict.CHANGED for answer in stopped.objections):
             (watcher,) = self.transactions
             watcher.answer(encoded_reply(NULL_ARRAY, self.header.resp == 3), None)
-        elif stopped.failures:
+        elif stopped.failures and not self.keeps_queueing(stopped):
             self.refuse(self.using(stopped.failures), next(iter(stopped.failures.values())))
+
+    def keeps_queueing(self, stopped: Round) -> bool:
+        """Return whether a round has only run out of time behind distant attempts, and may queue again."""
+        deadline = self.transactions[0].deadline
+        return bool(self.roster.farthest_ms and self.awaited_key is not None
+                    and set(stopped.failures.values()) == {GIVEN_UP}
+                    and deadline.renew_in_queue(self.roster, self.levels.write_timeout_ms))
 
 
 def as_refusal(failure: Failure) -> Failure:

@@ -7,6 +7,7 @@ import pytest
 from cluster.commits.fence import Fence
 from resp_kv.routing.across.pins import Pins
 from resp_kv.routing.across.scheduler import Scheduler
+from resp_kv.routing.across.transaction import Group
 from tests.sim.across.scenario import LAYOUTS, across, across_three
 from tests.sim.history import OK
 from tests.sim.run import digest_of, run_many
@@ -107,6 +108,12 @@ def test_a_distant_transaction_keeps_waiting_behind_one_that_waits_itself():
 def test_a_distant_transaction_keeps_waiting_behind_one_long_attempt(search):
     search.reach(lambda seed: None if (options := across(seed, "distant", crowd=0)).is_stormy else options,
                  calls(Scheduler, "waits_at_a_distance", lambda *_: True), first=606)
+
+
+@pytest.mark.slow
+def test_a_distant_step_that_has_only_queued_is_sent_again(search):
+    search.reach(lambda seed: None if (options := across(seed, "distant", crowd=0)).is_stormy else options,
+                 calls(Group, "keeps_queueing", lambda *_: True), first=606)
 
 
 @pytest.mark.long

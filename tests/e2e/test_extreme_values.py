@@ -5,6 +5,7 @@ CONFIG SET may change are tried one by one on a node that runs; the others toget
 """
 
 import pytest
+import redis
 
 from resp_kv.config import kinds
 from resp_kv.config.choices import UserChoices
@@ -12,7 +13,7 @@ from resp_kv.config.config import Config
 from resp_kv.config.directives import DIRECTIVES
 from resp_kv.config.loader import ConfigurationError
 from resp_kv.config.sentinel import MasterNames
-from tests.e2e.server import Node
+from tests.e2e.server import Node, eventually
 
 # The test needs its own of these.
 OWN = {"bind", "port", "dir", "logfile", "pidfile", "unixsocket", "cluster-port", "cluster-enabled",
@@ -64,8 +65,16 @@ def live():
 
 
 def serves(node):
-    with node.client() as client:
-        return client.set("key", "value") and client.get("key") == b"value"
+    """A time-out of one millisecond is missed now and then, and the node's log or its error says so."""
+    def is_served():
+        try:
+            with node.client() as client:
+                return client.set("key", "value") and client.get("key") == b"value"
+        except redis.RedisError as error:
+            assert "within 1 ms" in f"{error} {node.log}", error
+            return False
+
+    return eventually(is_served)
 
 
 @pytest.mark.parametrize("end", [0, 1], ids=["least", "greatest"])

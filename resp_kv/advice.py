@@ -10,6 +10,7 @@ STANDALONE = "start a new cluster with cluster-standalone yes (resp-kv local --s
 WITHOUT_MULTI = "Commands that need not be atomic work without MULTI: pipeline(transaction=False) in redis-py"
 LARGE_TRANSACTION = ("commands that need not be atomic work without MULTI, as with redis-py's "
                      "pipeline(transaction=False), and the others in a whole database, such as database 1")
+HASH_TAG = "keys with one hash tag, such as {name}:a and {name}:b, are used together at less cost"
 
 
 def cross_slot_remedies(whole_database: int | None, address: str = "HOST:PORT") -> str:

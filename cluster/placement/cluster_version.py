@@ -25,4 +25,5 @@ SHARED_USERS = 6               # members without a record of users begin to shar
 APPOINTED_MASTERS = 6          # SENTINEL FAILOVER, and the claims that follow from it
 CLOCK_SETTING = 6              # clients see the majority's system time, and the document has its shift
 HOLDS_IN_VOTES = 6             # a vote carries the voter's holds of flushes
+RECORDING = 6                  # scripts and commands across slots: the step TRY, and prefaces in parts
 UPKEEP_GRANTS = 6              # a full cache's grant has a count beside its refusal

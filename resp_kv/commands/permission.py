@@ -40,10 +40,14 @@ def check_again(client, row, words):
         raise CommandError(RULES_CHANGED + NO_LONGER[denial.reason])
 
 
-def check_in_script(client, row, words):
+def check_in_script(client, row, words, recorder=None):
+    """A recorded run may rest on guesses, so its `recorder` notes the denial only if the run counts."""
     denial = client.user.denial(row, words)
     if denial is not None:
-        note_denial(client, row, denial, "lua")
+        if recorder is None:
+            note_denial(client, row, denial, "lua")
+        else:
+            recorder.defer(lambda: note_denial(client, row, denial, "lua"))
         raise CommandError("ERR ACL failure in script: " + described(client.user, row, denial))
 
 

@@ -37,13 +37,14 @@ from resp_kv.resp.numbers cimport parse_integer
 from resp_kv.resp.parser cimport Arg
 from resp_kv.routing.access cimport OVERWRITES, READS_KEY, READS_KEYS, READS_VERSIONS, UPDATES, Access
 from resp_kv.routing.execute.command_keys cimport are_together
-from resp_kv.routing.pipeline.batches cimport Words, enqueue_words
+from resp_kv.routing.pipeline.batches cimport Batches, Words, enqueue_words
 from resp_kv.routing.pipeline.counted_replies cimport end_key_use
 from resp_kv.routing.pipeline.keyless cimport may_publish, start_behind
 from resp_kv.routing.pipeline.pipeline cimport (
     AS_CONTEXT, AS_OK, AS_VALUE, AS_VERSIONS, BEGUN, HELD_BACK, JOINED_USE, Asked, PendingReply, Pipeline,
     check_slot, serves_serial_plainly, slot_in, stored_bytes)
 from resp_kv.routing.pipeline.slow_replies cimport keep_plain_words
+from resp_kv.routing.recording.reach cimport LEAVES, STAYS, Reach
 from resp_kv.routing.route cimport ORDERED, PLAIN_READ, Kind, kind_of
 
 cdef object HERE, LOCAL, NEEDS_WORDS, STARTED, WAIT        # the imports fill them: see dispatcher.pyx
@@ -417,13 +418,25 @@ cdef int join_batch(Connection c, Pipeline pipeline, Command row, const Arg* key
     """`stored` are the command's keys if it has several in a spread database."""
     if c.cold or (c.gated and row.route == SCRIPT):
         return GENERAL_PATH
+    cdef Reach reach = reach_of(c, pipeline, row)
+    if reach == LEAVES:
+        return GENERAL_PATH
     cdef bytes first = stored_key(c, key) if stored is None else stored[0]
     if row.is_write:
         if not c.traffic.has_room(c.keyspace.shared.store, c.keyspace.database, c.parser.used):
             return wait(c, WAIT_ROOM)
         pipeline.note_write(first, pipeline.write_level)
-    cdef Words words = Words(c.argv, c.argc, c.db, 3 if c.out.resp3 else 2, c.reads_one_replica)
+    cdef Words words = Words(c.argv, c.argc, c.db, 3 if c.out.resp3 else 2, reach, c.reads_one_replica)
     return DONE if enqueue_words(pipeline, row, &words, stored or first) else wait(c, WAIT_REPLICAS)
+
+
+cdef inline Reach reach_of(Connection c, Pipeline pipeline, Command row) except *:
+    """A script cannot leave its slot where it would not be recorded."""
+    cdef Roster roster = pipeline.coordinator.roster
+    if row.route != SCRIPT or c.keyspace.database >= WHOLE or c.on_cluster_port:
+        return STAYS
+    cdef Reach reach = (<Batches>pipeline.batches).reaches.of_word(row, c.argv[1].text, c.argv[1].size)
+    return reach if reach == STAYS or roster.has_one_log(roster.plans[0], pipeline.write_level) else STAYS
 
 
 cdef int start_plain(Connection c, Pipeline pipeline, Command row, const VersionWords* words) except -1:

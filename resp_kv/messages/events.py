@@ -9,6 +9,8 @@ Each event goes to two channels, of which notify-keyspace-events chooses:
 Source: Redis's documentation of keyspace notifications.
 """
 
+from contextlib import contextmanager
+
 from resp_kv.messages.channels import KEY_EVENT_KIND
 
 
@@ -17,6 +19,7 @@ class Events:
 
     def __init__(self, publish, chosen=""):
         self.publish, self.chosen = publish, chosen
+        self.collection = None
 
     @property
     def wanted(self):
@@ -26,11 +29,23 @@ class Events:
     def notify(self, letter, event, db, key, publish=None):
         if letter not in self.chosen:
             return
+        if self.collection is not None:
+            self.collection.append((letter, event, db, key))
+            return
         event, publish = event.encode(), publish or self.publish
         if "K" in self.chosen:
             publish(b"__keyspace@%d__:%b" % (db, key), event, db, key)
         if "E" in self.chosen:
             publish(b"__keyevent@%d__:%b" % (db, event), key, db, key)
+
+    @contextmanager
+    def collected(self):
+        """Publish nothing meanwhile, and give the list of (letter, event, db, key) instead."""
+        self.collection = []
+        try:
+            yield self.collection
+        finally:
+            self.collection = None
 
     def channels_of(self, letter, event, db, key):
         channels = []

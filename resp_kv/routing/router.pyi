@@ -17,6 +17,7 @@ class Router:
     blocked: Any
     migration_turns: Any
     scans: Any
+    recorder: Any
     services: dict[bytes, Callable[..., None]]
     def __init__(self, node: Any, coordinator: Any, locks: Any, *, siblings_max: int) -> None: ...
     def start(self, client: Any, row: Any, args: list[bytes]) -> Any: ...

@@ -14,10 +14,11 @@ from cluster.versions.row cimport Row
 from libc.stdint cimport uint8_t
 from libc.string cimport memset
 from resp_kv.commands.row cimport (
-    BLOCKING, EXEC, FLUSH, KEY_BY_KEY, LISTENERS, MIGRATE, MULTI, ONE_KEY, SCAN, SCATTER, WATCH, Command)
+    BLOCKING, EXEC, FLUSH, KEY_BY_KEY, LISTENERS, MIGRATE, MULTI, ONE_KEY, SCAN, SCATTER, SCRIPT, SORT, WATCH,
+    Command)
 from resp_kv.routing.access cimport READS_KEY, READS_KEYS
 from resp_kv.routing.admission cimport check_map, job_of, note_writes, silent, touches_others
-from resp_kv.routing.execute.command_keys cimport are_together, is_crossing, locked_by, named_by
+from resp_kv.routing.execute.command_keys cimport are_together, is_crossing, is_in_whole, locked_by, named_by
 from resp_kv.routing.execute.executor cimport execute_incoming
 from resp_kv.routing.execute.forwarding cimport RoutedJob, route_job
 from resp_kv.routing.execute.job cimport Job
@@ -49,6 +50,7 @@ from resp_kv.routing.flush import start_flush
 from resp_kv.routing.migrate import ClusterMigration
 from resp_kv.routing.pipeline.large_commands import LargeCommands
 from resp_kv.routing.pipeline.reply_queue import HERE, LOCAL, STARTED, WAIT
+from resp_kv.routing.recording.recorder import Recorder
 from resp_kv.routing.redirects import Redirects
 from resp_kv.routing.scan.all_nodes import SCAN_REQUEST, ClusterScans
 from resp_kv.routing.scan.ordered import is_for_leader, scan_at_leader
@@ -73,6 +75,7 @@ class Router:
         self.migration_turns = None      # the MigrationTurns
         self.advised, self.scans = set(), ClusterScans(node, coordinator, self.job_of)
         self.siblings_max, self.redirects = siblings_max, Redirects(node, coordinator, self.scans.shares)
+        self.recorder = Recorder(self)   # of the scripts and commands across slots
         self.batches = Batches(self, node.traffic)
         self.large_values = {}           # that the reads of all connections keep open: atomic/leased.pyx
         node.traffic.large_commands = LargeCommands(node.traffic, coordinator.env)
@@ -169,8 +172,13 @@ class Router:
         crosses = is_crossing(row, stored)
         if crosses and row.name == "move":
             raise CommandError(MOVE_REFUSED)
-        if not crosses and not are_together(stored):
+        is_scattered = not crosses and not are_together(stored)
+        if (row.route in (SCRIPT, SORT) or (is_scattered and row.route != SCATTER)) and (
+                self.recorder.is_needed(job, [(row, args)], [stored])):
+            return self.start_recorded(client, job)
+        if is_scattered:
             return self.start_scattered(client, job, stored)
+        job.may_leave_slot = row.route == SCRIPT and not is_in_whole(stored[0]) and self.recorder.serves(job)
         job.stored = locked_by(row, stored)
         others = touches_others(row, args)
         if not (crosses or job.must_lock) and may_join(job) and (
@@ -219,6 +227,13 @@ class Router:
         ScatteredCommand(self, job, stored, pending.resolve).start()
         return STARTED
 
+    def start_recorded(self, client, job):
+        cdef PendingReply pending = (<Pipeline>client.pipeline).reserve_recorded(silent(client))
+        if pending is None:
+            return WAIT
+        self.recorder.submit(job, (<object>pending).resolve)
+        return STARTED
+
     def start_migration(self, client, job, stored):
         migration = ClusterMigration(self, job)
         pending = client.pipeline.reserve_exclusive(silent(client))
@@ -255,6 +270,10 @@ class Router:
             check_channels(client.pipeline, row, args)
         if row.route == FLUSH:
             return start_flush(self, client, row, args)
+        if row.route == SCRIPT:
+            job = self.job_of(client, row, args)
+            if self.recorder.is_needed(job, [(row, args)], [[]]):
+                return self.start_recorded(client, job)
         if row.route == SCAN and not self.scans.is_local(client, row, args):
             return self.start_scan(client, row, args, self.scans.start)
         if row.route == LISTENERS and client.db == 0 and self.node.channels.elsewhere.members:
@@ -287,7 +306,7 @@ cdef object route_or_fail(router, client, Pipeline pipeline, Command row, list a
 
 
 cdef object route(router, client, Pipeline pipeline, Command row, list args):
-    if pipeline.alone and pipeline.exclusive is None:
+    if pipeline.alone and pipeline.exclusive is None and not pipeline.recorded:
         return WAIT                        # what is in flight may change the database, or what is watched
     stored = None
     if (pipeline.checked_slots or client.readonly) and client.transaction is None and not client.queued:

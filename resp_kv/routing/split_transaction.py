@@ -77,7 +77,8 @@ class Place(Enum):
     NOWHERE = "nowhere"                # an EVALSHA whose script the transaction has flushed
 
 
-PLACES_OF_SCANS = {Moment.BEFORE: Place.AHEAD, Moment.WITH: Place.LEADER, Moment.AFTER: Place.ELSEWHERE}
+PLACES_OF_SCANS = {Moment.BEFORE: Place.AHEAD, Moment.WITH: Place.LEADER, Moment.BETWEEN: Place.LEADER,
+                   Moment.AFTER: Place.ELSEWHERE}
 
 
 @dataclass(slots=True)
@@ -116,26 +117,38 @@ class SplitTransaction:
         keys = watched + [key for step in self.steps if not is_keyless(step) for key in step.stored]
         keys = keys or self.first_whole_database()
         self.spans_slots = len(set(map(unit_of, keys))) > 1
-        if self.spans_slots:
+        self.is_recorded = router.recorder.is_needed(job, job.queued, named)
+        if self.spans_slots or self.is_recorded:
             check_keys(router, job, keys)
         self.databases = {db for db, keyspace in enumerate(router.node.keyspaces)
                           if any(key[3] == keyspace.database for key in keys)}
+        if self.is_recorded:
+            self.databases |= {step.db for step in self.steps
+                               if step.row.route == Route.SCRIPT and not step.stored}
         self.stored = keys
         for step in self.steps:
             step.place = self.place_of(step)
-        if self.spans_slots:
+        if self.spans_slots and not self.is_recorded:
             at_leaders = [step for step in self.steps
                           if step.place is Place.LEADER or step.row.route == Route.SCRIPT]
             check_commands(router, job, [(step.row, step.args) for step in at_leaders],
                            [step.stored for step in at_leaders])
+        if self.spans_slots:
             check_size(job, named)
-        elif keys and not is_whole(keys[0][DATABASE_AT]) and not router.scans.gets_share(client):
-            for step, moment in moments_of_scans(self.steps, unit_of(keys[0])):
-                if step.place is Place.LEADER:
-                    step.place = PLACES_OF_SCANS[moment]
+        elif keys and not (self.is_recorded or is_whole(keys[0][DATABASE_AT])):
+            self.place_scans()
         self.generator = self.run()
 
     # -- where each command runs --------------------------------------------------------------
+
+    def place_scans(self) -> None:
+        """The transaction has keys of one slot of a spread database."""
+        if self.router.scans.gets_share(self.client):
+            return
+        for step, moment in moments_of_scans(self.steps, unit_of(self.stored[0])):
+            if step.place is Place.LEADER:
+                step.place = PLACES_OF_SCANS[moment]
+                self.is_recorded |= moment is Moment.BETWEEN and self.router.recorder.serves(self.job)
 
     def first_whole_database(self) -> list[bytes]:
         """Return the key of the first whole database that a transaction without keys uses, if one Job can do
@@ -161,7 +174,9 @@ class SplitTransaction:
             raise CommandError(OF_TWO_DATABASES)
         if step.stored or step.row.route == Route.SCAN:
             return Place.LEADER if step.db in self.databases else Place.ELSEWHERE
-        if self.stored and step.row.name != "select" and may_go_without_keys(step.row):
+        if self.is_recorded and step.row.route == Route.SCRIPT:
+            return Place.LEADER
+        if self.databases and step.row.name != "select" and may_go_without_keys(step.row):
             return Place.LEADER
         return Place.CLIENT_NODE
 
@@ -170,7 +185,7 @@ class SplitTransaction:
             return Place.CLIENT_NODE       # its handler has the words for it
         if not self.databases or (step.row.name == "flushdb" and step.db not in self.databases):
             return Place.ELSEWHERE
-        if not self.logs_flush(self.stored[0]):
+        if not (self.stored and self.logs_flush(self.stored[0])):
             raise CommandError(FLUSH_NOT_LOGGED % step.row.name)
         return Place.LEADER
 
@@ -198,7 +213,8 @@ class SplitTransaction:
                 queued.append(words)
             elif step.place is Place.LEADER:
                 is_flush = step.row.route == Route.FLUSH
-                if (step.stored or step.row.route == Route.SCAN) and not is_flush and step.db != db:
+                uses_database = step.stored or step.row.route in (Route.SCAN, Route.SCRIPT)
+                if uses_database and not is_flush and step.db != db:
                     db = step.db
                     queued.append([b"select", b"%d" % db])
                 step.position = len(queued)
@@ -234,7 +250,7 @@ class SplitTransaction:
         for step in steps:
             if step.place is Place.AHEAD:
                 step.reply = yield from self.run_ahead(step)
-        if self.stored and (job := self.job_for(steps)).stored:
+        if self.databases and ((job := self.job_for(steps)).stored or self.is_recorded):
             if client.tracked and (ahead or not was_tracked):
                 yield from self.track_reads(job, steps)
             self.postpone_monitoring(job, steps)
@@ -259,9 +275,12 @@ class SplitTransaction:
         return reply
 
     def start_job(self, job: Any, then: Then) -> None:
-        if self.spans_slots:
+        if self.is_recorded:
+            self.router.recorder.submit(job, then)
+        elif self.spans_slots:
             self.router.across.submit(job, Divided(job, job.named(self.router.node.keyspaces)[2]), then)
         else:
+            job.may_leave_slot = not is_whole(job.stored[0][DATABASE_AT]) and self.router.recorder.serves(job)
             self.router.run(job, then)
 
     def track_reads(self, job: Any, steps: list[Step]) -> Generator[int, None, None]:

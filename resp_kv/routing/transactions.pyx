@@ -1,7 +1,8 @@
 """EXEC and WATCH on a cluster. A transaction with keys is one Job, which the leader of those keys runs.
 
 One that also has commands for other places, such as the client's node, is split (split_transaction.py). One
-with keys of several slots takes several steps at each of their leaders (across/).
+with keys of several slots takes several steps at each of their leaders (across/), and is recorded first if it
+has a script, or a command that does not divide by key (recording/).
 """
 
 from functools import partial
@@ -9,9 +10,9 @@ from functools import partial
 from cluster.placement.keys cimport KEY_BYTES_MAX, WHOLE, stored_key
 from cluster.storage.database cimport Database
 from resp_kv.commands.connections.queue cimport Transaction
-from resp_kv.commands.row cimport FLUSH, SCAN, SCRIPT, Command
+from resp_kv.commands.row cimport FLUSH, ONE_KEY, SCAN, SCATTER, SCRIPT, Command
 from resp_kv.routing.admission cimport check_map, job_of, note_writes, silent, touches_others
-from resp_kv.routing.execute.command_keys cimport are_together
+from resp_kv.routing.execute.command_keys cimport are_together, is_in_whole
 from resp_kv.routing.execute.job cimport Job
 from resp_kv.routing.pipeline.batches cimport enqueue, may_join
 from resp_kv.routing.pipeline.pipeline cimport Pipeline
@@ -51,11 +52,14 @@ cdef object start_transaction(router, client):
         return join_batch(client, job, transaction, True)
     try:
         db, named = keys_of_transaction(router, job)
-        is_split = must_split(router, job, named, transaction.selects)
-        if client.restricted and (job.stored or is_split):
+        is_recorded = is_to_be_recorded(router, job, named)
+        is_split = must_split(router, job, named, transaction.selects, is_recorded)
+        if client.restricted and (job.stored or is_split or is_recorded):
             check_rights(client, job.queued)
         if is_split:
             return start_split(router, client, job, named)
+        if is_recorded:
+            return start_recorded(router, client, job, named, db)
         if job.stored and not are_together(job.stored):
             return start_across(router, client, job, named, db)
         check_map(pipeline, job.stored, True)
@@ -65,6 +69,7 @@ cdef object start_transaction(router, client):
     if not job.stored:
         return LOCAL
     others = any([touches_others(row, args) for row, args in job.queued])
+    job.may_leave_slot = others and not is_in_whole(job.stored[0]) and router.recorder.serves(job)
     if not job.watched and db == client.db and may_join(job):
         return join_batch(client, job, transaction, others)
     if transaction.writes:
@@ -107,6 +112,25 @@ cdef object start_across(router, client, Job job, list named, int db):
     if job.watched:
         resolve = partial(show_outcome, client, resolve)
     router.across.submit(job, divided, resolve if db == job.db else partial(undo_select, job, resolve))
+    return STARTED
+
+
+cdef object start_recorded(router, client, Job job, list named, int db):
+    """The same for one whose commands cannot all be divided by key."""
+    cdef Pipeline pipeline = client.pipeline
+    check_keys(router, job, job.stored)
+    check_map(pipeline, job.stored, True)
+    check_size(job, named)
+    if client.transaction.writes:
+        note_writes(pipeline, job.stored, job.levels.write)
+    pending = (pipeline.reserve_exclusive(silent(client)) if db != client.db or job.watched
+               else pipeline.reserve_recorded(silent(client)))
+    if pending is None:
+        return WAIT
+    end(client)
+    client.select(db)
+    resolve = partial(count_outcome, job, (<object>pending).resolve)
+    router.recorder.submit(job, resolve if db == job.db else partial(undo_select, job, resolve))
     return STARTED
 
 
@@ -158,17 +182,26 @@ cdef tuple keys_of_transaction(router, Job job):
     return db, named
 
 
-cdef bint must_split(router, Job job, list named, bint selects) except -1:
+cdef bint is_to_be_recorded(router, Job job, list named) except -1:
+    cdef Command row
+    for row, _ in job.queued:
+        if row.route != ONE_KEY and row.route != SCATTER:
+            return router.recorder.is_needed(job, job.queued, named)
+    return False
+
+
+cdef bint must_split(router, Job job, list named, bint selects, bint is_recorded) except -1:
     """Return whether a transaction may have commands that the leader of its keys cannot run."""
     cdef Command row
+    cdef bint has_keys = job.stored or is_recorded
     for (row, args), own in zip(job.queued, named):
         if row.route == FLUSH:
             return True
         if row.route == SCAN and not own and not router.scans.gets_share(job.home):
             return True
-        if job.stored and not own and not may_go_without_keys(row):
+        if has_keys and not own and not may_go_without_keys(row):
             return True
-        if job.stored and selects and (row.route == SCAN or row.route == SCRIPT) and not row.keys_of(args):
+        if has_keys and selects and (row.route == SCAN or row.route == SCRIPT) and not row.keys_of(args):
             return True
     return False
 

@@ -15,7 +15,6 @@ from resp_kv import REDIS_VERSION
 from resp_kv.scripting.patterns import BadPattern, Interrupted, matches
 from resp_kv.scripting.state import InPlace, LuaFailed, ScriptFailed, State, TooMuch, as_text
 
-log = logging.getLogger("resp_kv.scripts")
 
 MEMORY_BYTES_MAX = 128 << 20             # several copies of the largest value
 ALL_MEMORY_BYTES_MAX = 384 << 20         # where a single call of Lua's own asks for more it is refused
@@ -147,8 +146,7 @@ class Lua:
             return None, problem.args[0], True
 
     def write_log(self, level, text):
-        if self.run.should_log(text):
-            log.log(LEVELS[int(level)], "%s", text.decode(errors="backslashreplace"))
+        self.run.write_log(LEVELS[int(level)], text)
 
     def setresp(self, version):
         self.run.client.resp = int(version)

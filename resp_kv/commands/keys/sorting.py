@@ -76,12 +76,17 @@ class SortOptions:
 
 def check_elsewhere(client, option, pattern, args):
     """Raises CommandError where keys must not be looked at that the command does not name: they may lie
-    anywhere, unless their database is whole or the pattern has the hash tag of the key."""
+    anywhere, unless their database is whole, the pattern has the key's hash tag, or the run is recorded."""
     if b"*" in pattern and client.node.cluster_enabled and not is_whole(client.keyspace.database):
-        if not stays_in_slot(pattern, slot_of(args[1])):
+        if not (stays_in_slot(pattern, slot_of(args[1])) or getattr(client, "sees_all_slots", False)):
             raise CommandError(NOT_ON_A_CLUSTER.format(option))
     if not reads_all_keys(client, row_of(args), args):
         raise CommandError(NOT_ALLOWED.format(option))
+
+
+def reads_other_keys(args):
+    """Return whether a SORT may have an option BY or GET."""
+    return any(word.upper() in (b"BY", b"GET") for word in args[2:])
 
 
 def stays_in_slot(pattern, slot):

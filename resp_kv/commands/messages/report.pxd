@@ -34,6 +34,6 @@ cdef class Report:
 
 
 cdef Report begin_report(node, bint is_logged)
-cdef int deliver(node, job, bytes reply, error, then) except -1
+cpdef int deliver(node, job, bytes reply, error, then) except -1
 cdef int deliver_apart(node, job, list lines, bytes reply, error, then) except -1
 cdef bytes joined(list lines, bytes reply)

@@ -124,7 +124,7 @@ def with_lines(bytes reply, list lines):
     return joined(earlier + lines, reply)
 
 
-cdef int deliver(node, job, bytes reply, error, then) except -1:
+cpdef int deliver(node, job, bytes reply, error, then) except -1:
     """End a job at the node of its clients: call `then(reply, error)`, and act on the report, if any."""
     cdef list lines = None
     if reply is not None and reply.startswith(b"|"):

@@ -19,6 +19,7 @@ cdef class Run(Caller):
     cdef readonly ScriptClient client
     cdef readonly object node, slots, name
     cdef readonly bint read_only, must_wait
+    cdef bint has_left_slot
     cdef bint is_on_replica            # it is read-only for the port of its client alone
     cdef public bint killed, wrote
     cdef public object flags            # of its shebang or function; None for a script without a shebang
@@ -26,6 +27,7 @@ cdef class Run(Caller):
     cdef Traffic traffic
     cdef object instant                 # on a cluster; else None
     cdef Report report                  # the same
+    cdef object recorder                # takes its calls in place of the store (routing/recording); or None
     cdef object last_error              # of its commands, or None
     cdef public str refuses_all         # the error in which every command ends, or None
     cdef list rights                    # of a restricted user
@@ -40,6 +42,8 @@ cdef class Run(Caller):
     cdef Command called_row(self)
     cdef object refusal(self, Command row)
     cdef object refusal_on_a_cluster(self, Command row)
+    cdef bint leave_slot(self) except -1
+    cdef bint is_recorded(self, Command row, Py_ssize_t room) except -1
     cpdef object look(self)
     cdef int count_failure(self, Command row, text, bint has_run) except -1
     cdef int count_error(self, int change) except -1

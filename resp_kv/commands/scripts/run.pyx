@@ -5,12 +5,17 @@ A script cannot stop half-way, and `pcall` would take the exception for an error
 is noted, all further commands are refused, and when the script has ended in whatever way the whole run is
 thrown away: it begins again from the start when the value is there. Time and chance are the same then
 (`instant`, routing/execute/context.pyx), else it might ask for other keys each time.
+
+In a spread database, a script that uses keys of other slots is undone in the same way. Its client's node then
+runs it with a `recorder`, which answers its calls (routing/recording).
 """
 
 cimport cython
 
+import logging
 import random
 import secrets
+from functools import partial
 
 from cluster.errors import NeedsDisk, StoreError, WriteRefused
 from cluster.placement.keys cimport key_slot
@@ -21,7 +26,7 @@ from cluster.versions.causal import LateContext
 from cpython.object cimport PyObject_TypeCheck, PyTypeObject
 from resp_kv.commands.call cimport MUST_WAIT, word, words
 from resp_kv.commands.index cimport CommandIndex
-from resp_kv.commands.row cimport ONE_KEY, Command
+from resp_kv.commands.row cimport ONE_KEY, SCAN, SORT, Command
 from resp_kv.commands.uses cimport note_uses
 from resp_kv.node.traffic cimport monotonic_ns
 from resp_kv.resp.parser cimport Arg
@@ -33,11 +38,14 @@ from resp_kv.commands.full_disk import admit_to_reserve
 from resp_kv.commands.keys.apart import SCRIPT_REFUSED, check_together
 from resp_kv.commands.permission import check_in_script
 from resp_kv.commands.portions import run_to_end
+from resp_kv.commands.scripts.named_keys import finds_keys_beyond
 from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError
 from resp_kv.messages.reports import ERRORS, FAILED, REJECTED
 from resp_kv.resp.sizes import reply_bytes
 from resp_kv.resp.values import NO_REPLY
+
+log = logging.getLogger("resp_kv.scripts")
 
 cdef enum:
     LOOK_NS = 1_000_000             # between two looks at the clock, about
@@ -46,6 +54,8 @@ KILLED = b"ERR Error running script: Script killed by user with SCRIPT KILL."
 READ_ONLY = "ERR Write commands are not allowed from read-only scripts."
 OTHER_SLOT = ("ERR Script attempted to access a key outside the slot of its KEYS: use a whole database, by "
               "default 1 to 15 (directive cluster-whole-databases), or give the keys one {tag}")
+LEAVES_SLOT = failure.refusal("CROSSSLOT a script has left the slot of its KEYS while later commands of its "
+                              "connection were under way: send it again, or name all its keys")
 ENDED = "ERR the script has ended"
 INTERNAL_ERROR = failure.refusal("ERR internal error in a script's command, see the log of its coordinator")
 cdef CommandIndex index = None         # from the first script on
@@ -88,7 +98,8 @@ cdef class Run(Caller):
         self.read_only, self.slots, self.name = read_only, slots, name
         if traffic.replicated:
             self.node, self.instant = getattr(home.node, "real", home.node), getattr(home, "instant", None)
-            self.report = None if self.instant is None else self.node.observers.report
+            if self.instant is not None:
+                self.report, self.recorder = self.node.observers.report, self.instant.recorder
         self.rights = home.user.selectors if client.restricted else None
         self.began_ns = self.looked_ns = monotonic_ns()
         return 0
@@ -97,9 +108,14 @@ cdef class Run(Caller):
         """Return a seed for its random numbers: on a cluster the same one whenever it is run again."""
         return secrets.randbits(31) if self.instant is None else self.instant.seed()
 
-    def should_log(self, bytes text):
-        """Return whether a line of redis.log is written. Not twice, and not once the run is void."""
-        return not self.must_wait and (self.instant is None or self.instant.is_new_line(text))
+    def write_log(self, int level, bytes text):
+        """Write a line of redis.log. Not twice, and not once the run is void."""
+        write = partial(log.log, level, "%s", text.decode(errors="backslashreplace"))
+        if self.recorder is not None:
+            self.recorder.defer(write)
+        elif not (self.must_wait or self.has_left_slot) and (
+                self.instant is None or self.instant.is_new_line(text)):
+            write()
 
     # -- commands -----------------------------------------------------------------------------
 
@@ -142,6 +158,8 @@ cdef class Run(Caller):
         if row.is_write:
             self.admit_write(row)
             self.wrote = True
+        if self.recorder is not None and self.is_recorded(row, room):
+            return 0
         if self.instant is not None and not self.commands_seeded and row.name in RANDOM_COMMANDS:
             self.commands_seeded = True
             random.seed(self.seed())
@@ -150,6 +168,14 @@ cdef class Run(Caller):
         if row.body(self.client) == MUST_WAIT:
             raise NeedsDisk
         return self.note_write(row) if self.traffic.awaited and row.is_write else 0
+
+    cdef bint is_recorded(self, Command row, Py_ssize_t room) except -1:
+        """Return whether the recorder has answered a command. Raises its error."""
+        cdef ScriptClient client = self.client
+        cdef bytes reply = self.recorder.call_of_script(client, row, words(client, 0, client.argc))
+        if reply is not None and len(reply) <= room:
+            client.reply.raw(reply, len(reply))
+        return reply is not None
 
     cdef int run_handler(self, Command row, Py_ssize_t room) except -1:
         """Run a command that is written in Python, or one that observers have to see."""
@@ -194,7 +220,7 @@ cdef class Run(Caller):
         cdef ScriptClient client = self.client
         if row.need < 0 or not allowed(self.rights, row.number, row.need, client.argv, client.argc,
                                        row.first_key, row.last_key, row.key_step):
-            check_in_script(client, row, words(client, 0, client.argc))
+            check_in_script(client, row, words(client, 0, client.argc), self.recorder)
         return 0
 
     cdef int note_write(self, Command row) except -1:
@@ -270,10 +296,22 @@ cdef class Run(Caller):
         if row.is_write and not keys and not row.movable_keys:     # else its handler reports bad arguments
             return (f"ERR '{row.name}' is not possible in a script on a cluster: it runs at the "
                     "coordinator of its keys")
+        if self.recorder is not None:
+            return None
         for key in keys:
             if key_slot(key, len(key)) not in self.slots:
-                return OTHER_SLOT
+                return ENDED if self.leave_slot() else OTHER_SLOT
+        if (row.route == SCAN or row.route == SORT) and finds_keys_beyond(
+                self.slots, row, words(client, 0, client.argc)) and self.leave_slot():
+            return ENDED
         return None
+
+    cdef bint leave_slot(self) except -1:
+        """Make the run void if the script can be recorded instead, and return whether it can."""
+        if self.instant is not None and self.instant.may_leave_slot:
+            self.instant.note_error(StoreError(LEAVES_SLOT))
+            self.has_left_slot, self.refuses_all = True, ENDED
+        return self.has_left_slot
 
     # -- time ---------------------------------------------------------------------------------
 
@@ -284,6 +322,11 @@ cdef class Run(Caller):
     cpdef object look(self):
         """Let others have their say once it has run for too long: None, or why it ends."""
         self.looked_ns = monotonic_ns()
+        if self.recorder is not None and (self.must_wait or self.recorder.is_overdue()):
+            self.must_wait, self.refuses_all = True, ENDED
+            return ENDED.encode()
+        if self.has_left_slot:
+            return ENDED.encode()
         limit_ms = self.node.config.get("busy-reply-threshold")
         is_overdue = 0 < limit_ms <= self.running_ms
         if self.node.host.own_script is not None:

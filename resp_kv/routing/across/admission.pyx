@@ -4,13 +4,13 @@ from cluster.atomic.task cimport Levels
 from cluster.bus.roster cimport Roster
 from cluster.bus.wire cimport STRICT
 from cluster.placement.keys cimport DATABASE_AT, WHOLE
-from resp_kv.commands.row cimport MIGRATE, ONE_KEY, SCATTER, SCRIPT, TWO_DATABASES, Command
+from resp_kv.commands.row cimport MIGRATE, ONE_KEY, SCATTER, SCRIPT, Command
 from resp_kv.routing.admission cimport touches_others
 from resp_kv.routing.execute.command_keys cimport are_together, is_crossing
 from resp_kv.routing.execute.job cimport Job
 
 from cluster.quorum.failure import NOTHING_DONE
-from cluster.quorum.levels import LOCAL_QUORUM, QUORUM, text_of
+from cluster.quorum.levels import LOCAL_QUORUM, QUORUM, SERIAL, text_of
 from resp_kv.advice import CROSS_SLOT, LARGE_TRANSACTION
 from resp_kv.config.budgets import Cap
 from resp_kv.errors import CommandError
@@ -36,14 +36,19 @@ def check_keys(router, Job job, list stored):
             router, job, f"a transaction may span slots at write level QUORUM, not at {text_of(job.level())}")
 
 
+def takes_one_log(Roster roster, Job job):
+    """Return whether the steps of a job would go through the log of all replicas."""
+    return roster.has_one_log(roster.plans[0], SERIAL if job.is_serial() else job.levels.write)
+
+
 def check_commands(router, Job job, list commands, list named):
     """Raise CommandError unless each of [(row, args), ...] has one key at most, or divides by key. `named`
-    has the stored keys of each."""
+    has the stored keys of each. Others have to be recorded (routing/recording)."""
     cdef Command row
     cdef Py_ssize_t at
     for at, (row, args) in enumerate(commands):
         if row.route != ONE_KEY and row.route != SCATTER and (
-                row.route in (TWO_DATABASES, MIGRATE) or touches_others(row, args)
+                row.route == MIGRATE or touches_others(row, args)
                 or len(set(named[at])) > 1):
             which = " on several keys" if row.route != SCRIPT and len(set(named[at])) > 1 else ""
             raise cross_slot(router, job, f"a transaction with '{row.name}'{which} cannot span slots")
@@ -67,6 +72,11 @@ def check_size(Job job, list named):
         raise CommandError(f"EXECABORT Transaction discarded because one across slots has at most {keys_max} "
                            f"keys and {bytes_max >> 20} MB of commands; {LARGE_TRANSACTION}"
                            f"{NOTHING_DONE}")
+
+
+def count_steps(Roster roster, int count):
+    """Note that so many steps will need the leader of a key (affinity.py)."""
+    roster.count_steps(count)
 
 
 def levels_of_steps(Job job):

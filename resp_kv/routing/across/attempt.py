@@ -74,6 +74,11 @@ class Attempt(Group):
         self.joined.use_home(self.home.partition)
         self.joined.compare_reads()
         header.home = self.home.partition
+        router.across.counts["attempts"] += 1
+
+    @property
+    def attempt(self) -> "Attempt":
+        return self
 
     def choose_first(self, awaited_key: bytes | None) -> int | None:
         """A partition without a majority comes first, too, so that no key is held in vain."""
@@ -120,7 +125,7 @@ class Attempt(Group):
             self.choose_time()
         failure = self.refusal_of_replies()
         expired = self.joined.expired_meanwhile()
-        if failure is None and not expired and (yield from self.read_expired_again()):
+        if failure is None and not expired and (yield from self.confirm_replies()):
             return True
         for transaction in self.using(expired):
             transaction.readings += 1
@@ -128,6 +133,10 @@ class Attempt(Group):
         if failure is not None:
             self.refuse(self.transactions, failure)
         return False
+
+    def confirm_replies(self) -> Generator[Round, None, bool]:
+        """All keys are held. Return whether their replies may stand."""
+        return self.read_expired_again()
 
     def choose_time(self) -> None:
         """A client could miss an expired key, and then read another before its mark shows. So the time is

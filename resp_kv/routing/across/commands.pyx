@@ -1,7 +1,17 @@
-"""Running the commands of one key of an attempt at its leader, with the bodies that all jobs use."""
+"""Running the commands of one key of an attempt at its leader, with the bodies that all jobs use.
+
+A recorded command may have a *preface*, a line without a reply that says how to run it:
+
+    preface := "@" protocol [ "only" (class event)* | "as" event other_event ]
+
+It stands for a piece of another command if it has "only" that one's events, or an event "as" another.
+"""
 
 from cluster.atomic.marking cimport (
     Sight, VersionName, keep_deadline, look_at, note_aliases, stamp_of_due_deadline)
+from cluster.atomic.view cimport View
+from cluster.placement.keys cimport PREFIX_BYTES
+from cluster.storage.shared cimport Lookups, Shared
 from libc.stdint cimport uint64_t
 from resp_kv.commands.hot_keys.counter cimport KeyCounter
 from resp_kv.commands.index cimport CommandIndex
@@ -20,6 +30,7 @@ from resp_kv.messages.reports import KEY_TIME
 from resp_kv.errors import CommandError, ProtocolError
 
 DAMAGED = refusal("ERR internal error: a transaction has a command that is not run for another node")
+PREFACE, ONLY, AS = b"@", b"only", b"as"
 
 cdef Parser parser = Parser(1 << 30)
 cdef CommandIndex index = CommandIndex(load())
@@ -41,14 +52,21 @@ cdef bytes run_commands(CommandContext context, Share share, bint is_late):
     cdef const char* end = at + len(share.commands)
     cdef Py_ssize_t start = context.reply.size
     cdef Command row
+    cdef const Arg* word
+    cdef list preface
     cdef Sight sight
     cdef Py_ssize_t number = 0
     cdef uint64_t began_ns, ttl_hlc = 0
     cdef bint has_written = False
     try:
         while at < end:
-            row = next_command(at, end - at)
+            row, preface = next_command(at, end - at), None
             at += parser.used
+            if row is None:
+                preface = [word.text[:word.size] for word in parser.argv[1:parser.argc]]
+                if at == end or (row := next_command(at, end - at)) is None:
+                    raise StoreError(DAMAGED)
+                at += parser.used
             if is_late and row.is_write:
                 look_at(keyspace.view, share.key, &sight)
                 if row.route == VERSIONED and not (has_written or sight.is_live):
@@ -56,7 +74,10 @@ cdef bytes run_commands(CommandContext context, Share share, bint is_late):
                 has_written, keyspace.given_deadline_ms = True, 0
                 ttl_hlc = stamp_of_due_deadline(keyspace.view, share.key, share.deadline_ms)
             began_ns = monotonic_ns()
-            run_words(context, row, parser.argv, parser.argc)
+            if preface is None:
+                run_words(context, row, parser.argv, parser.argc)
+            else:
+                run_with_preface(context, share, row, preface)
             count_time(context, share, row, number, began_ns)
             number += 1
             if not (is_late and row.is_write):
@@ -72,6 +93,41 @@ cdef bytes run_commands(CommandContext context, Share share, bint is_late):
         parser.restart()
         parser.release()
     return context.reply.start[start:context.reply.size] if share.commands else b""
+
+
+cdef bytes run_on_trial(CommandContext context, Share share, bint is_observed):
+    """Nothing is counted, and as a rule nobody is told of what the commands do."""
+    cdef int observed = context.traffic.observed
+    cdef Shared shared = (<View>context.view).source.shared
+    cdef Lookups lookups = shared.lookups, cache_lookups = shared.cache_lookups
+    context.traffic.observed = observed * is_observed
+    try:
+        return run_commands(context, share, False)
+    finally:
+        context.traffic.observed = observed
+        shared.lookups, shared.cache_lookups = lookups, cache_lookups
+
+
+cdef int run_with_preface(CommandContext context, Share share, Command row, list preface) except -1:
+    """Run the command whose words the parser has."""
+    cdef int usual = context.resp
+    events = context.real.observers.events
+    context.resp = 3 if preface[0] == b"3" else 2
+    context.reply.resp3 = context.resp == 3
+    try:
+        if len(preface) == 1 or not context.traffic.observed:
+            return run_words(context, row, parser.argv, parser.argc)
+        with events.collected() as own:
+            run_words(context, row, parser.argv, parser.argc)
+    finally:
+        context.resp, context.reply.resp3 = usual, usual == 3
+    cdef list words = [word.decode(errors="replace") for word in preface[2:]]
+    cdef dict pairs = dict(zip(words[::2], words[1::2]))
+    told = zip(words[::2], words[1::2]) if preface[1] == ONLY else [
+        (letter, pairs.get(event, event)) for letter, event, _, _ in own]
+    for letter, event in told:
+        events.notify(letter, event, share.db, share.key[PREFIX_BYTES:])
+    return 0
 
 
 cdef int note_placeholder(KeyspaceView keyspace, Share share, VersionName last) except -1:
@@ -94,10 +150,13 @@ cdef int count_time(CommandContext context, Share share, Command row, Py_ssize_t
 
 
 cdef Command next_command(const char* text, Py_ssize_t size):
-    """Return the row of the command whose words the parser has now. See executor.pyx for the rules."""
+    """Return the row of the command whose words the parser has now, or None for a preface. See executor.pyx
+    for the rules."""
     cdef const Arg* word
     if text[0] != c"*" or parser.parse(text, size) != COMPLETE or not parser.argc:
         raise StoreError(DAMAGED)
+    if parser.argv[0].size == 1 and parser.argv[0].text[0] == c"@" and parser.argc > 1:
+        return None
     cdef Command row = index.find(parser.argv[0].text, parser.argv[0].size)
     if row is None or row.is_container:
         row = known_row([word.text[:word.size] for word in parser.argv[:parser.argc]])

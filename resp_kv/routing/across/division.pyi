@@ -1,6 +1,6 @@
 from typing import Any
 
-from resp_kv.routing.across.parts import Part
+from resp_kv.routing.across.parts import Part, Share
 
 class Divided:
     named: list[list[bytes]]
@@ -9,6 +9,10 @@ class Divided:
     has_effects: bool
     may_fail_in_part: bool
     def __init__(self, job: Any, named: list[list[bytes]]) -> None: ...
+
+def of_shares(job: Any, shares: list[Share], may_add: bool) -> Divided: ...
+def words_by_key(row: Any, args: list[bytes], count: int) -> list[list[bytes]]: ...
+def gathered(row: Any, replies: list[bytes]) -> bytes: ...
 
 class Joined:
     parts: dict[int, Part]

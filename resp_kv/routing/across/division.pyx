@@ -44,8 +44,8 @@ cdef class Divided:
     cdef Job job
     cdef list unused                       # (stored key, database) of commands that are refused
     cdef readonly dict keys                # all stored keys
-    cdef readonly Py_ssize_t size          # of its commands
-    cdef readonly bint has_effects
+    cdef public Py_ssize_t size            # of its commands
+    cdef public bint has_effects
     cdef bint may_add                      # data, which a full disk refuses
     cdef readonly bint may_fail_in_part    # one piece of a command may fail while another one writes
 
@@ -68,16 +68,14 @@ cdef class Divided:
 
     cdef object scatter(self, ReplyBuffer out, client, Command row, list args, list own, int db):
         """Add the pieces of a command that divides by key, and return its form."""
-        cdef Py_ssize_t at, step = row.key_step
         try:
             check_before_scattering(client, row.name, args)
         except (CommandError, StoreError) as error:
             self.unused.append((own[0], db))       # the transaction needs a partition, even so
             self.has_effects |= row.is_write       # and its connection has not waited for earlier writers
             return encoded_reply(CommandError(error.text), False)
-        for at in range(len(own)):
-            words = [args[0], *args[1 + step * at:1 + step * (at + 1)], *args[1 + step * len(own):]]
-            self.add(out, row, words, own[at], db)
+        for key, words in zip(own, words_by_key(row, args, len(own))):
+            self.add(out, row, words, key, db)
         self.may_fail_in_part |= row.name == "json.mset"
         return row, len(own)
 
@@ -92,6 +90,44 @@ cdef class Divided:
         self.size += out.size
         self.pieces.append(piece)
         return 0
+
+
+def of_shares(Job job, list shares, bint may_add):
+    """Return the Divided of commands that are by key already. Its reply is empty. A share without commands
+    only names a key."""
+    cdef Divided divided = Divided.__new__(Divided)
+    cdef Share share
+    cdef Piece piece
+    divided.job, divided.may_add = job, may_add
+    divided.named, divided.pieces, divided.forms, divided.unused, divided.keys = [], [], [], [], {}
+    for share in shares:
+        divided.keys[share.key] = None
+        divided.has_effects |= share.has_effects
+        piece = Piece.__new__(Piece)
+        piece.key, piece.db = share.key, share.db
+        piece.text, piece.has_effects = share.commands, share.has_effects
+        divided.pieces.append(piece)
+    return divided
+
+
+def words_by_key(Command row, list args, Py_ssize_t count):
+    """Return the same command for each of its keys, of which it has so many."""
+    cdef Py_ssize_t at, step = row.key_step
+    return [[args[0], *args[1 + step * at:1 + step * (at + 1)], *args[1 + step * count:]]
+            for at in range(count)]
+
+
+cpdef bytes gathered(Command row, list replies):
+    """Return the reply of a command that was divided by key."""
+    cdef bytes reply
+    for reply in replies:
+        if reply.startswith(b"-"):
+            return reply
+    if row.name in SETTING:
+        return replies[0]
+    if row.name in GETTING:
+        return b"*%d\r\n" % len(replies) + b"".join([reply[len(ONE_ELEMENT):] for reply in replies])
+    return b":%d\r\n" % sum([int(reply[1:-2]) for reply in replies])
 
 
 @cython.final
@@ -257,7 +293,7 @@ cdef class Joined:
                 elements.append(form)
             else:
                 row, count = form
-                elements.append(self.gathered(row, replies[at:at + count]))
+                elements.append(self.gather(row, replies[at:at + count]))
                 at += count
         return b"".join(elements)
 
@@ -272,16 +308,8 @@ cdef class Joined:
         self.positions[piece.key] = end - <const char*>replies
         return start[:end - start]
 
-    cdef bytes gathered(self, Command row, list replies):
-        """Return the reply of a command that was divided by key."""
-        cdef bytes reply
-        cdef list errors = [reply for reply in replies if reply.startswith(b"-")]
-        if errors:
-            if row.is_write and len(errors) < len(replies):
-                self.partial_error = errors[0]
-            return errors[0]
-        if row.name in SETTING:
-            return replies[0]
-        if row.name in GETTING:
-            return b"*%d\r\n" % len(replies) + b"".join([reply[len(ONE_ELEMENT):] for reply in replies])
-        return b":%d\r\n" % sum([int(reply[1:-2]) for reply in replies])
+    cdef bytes gather(self, Command row, list replies):
+        cdef bytes reply = gathered(row, replies)
+        if row.is_write and reply.startswith(b"-") and not all([one.startswith(b"-") for one in replies]):
+            self.partial_error = reply
+        return reply

@@ -13,7 +13,7 @@ cpdef enum State:          # of a part. The numbers are stored
 
 cpdef enum Step:           # see steps.pyx
     HOLD, HOLD_FIRST, CHECK, DECIDE, COMMIT, ABORT, CLOSE, INSPECT, READ, VALIDATE, WATCH
-    PIN, UNPIN, REREAD
+    PIN, UNPIN, REREAD, TRY
 
 
 cpdef enum Verdict:        # on a step in one partition
@@ -54,7 +54,7 @@ cdef class Share:
     cdef public int db
     cdef public bint has_effects
     cdef public bytes commands             # in RESP
-    cdef public bytes watch                # what WATCH has seen, in the words of execute/watching.py
+    cdef public bytes watch                # what WATCH has seen (execute/watching.py), or TRY (trials.pyx)
     cdef VersionName version               # before the mark
     cdef uint64_t deadline_ms              # the same; of a compared key, when expiry changes its replies
     cdef public bytes replies              # in RESP, one for each command; b"" if they have not run
@@ -71,7 +71,7 @@ cdef class Part:
     cdef public Header header
     cdef public list shares
     cdef public list partitions            # of a home: the others
-    cdef public uint64_t time_ms           # at which its commands run
+    cdef public uint64_t time_ms           # at which its commands run; a recording names it from the start
     cdef public uint64_t changes_ms        # from when on expiry makes an answer wrong, or 0
     cdef public uint64_t since_hlc         # all writes that a read has not seen are stamped from here on
 

@@ -23,6 +23,7 @@ class Step(IntEnum):
     PIN = auto()
     UNPIN = auto()
     REREAD = auto()
+    TRY = auto()
 
 class Verdict(IntEnum):
     DONE = auto()

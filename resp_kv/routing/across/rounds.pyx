@@ -15,8 +15,8 @@ from cluster.bus.roster cimport Roster
 from cluster.bus.waits cimport FOR_LOCK, THIS_NODE, charge, end_wait, swap_ending
 from resp_kv.routing.across.bounds cimport JOB_WEIGHT_MAX, refusal_of_sizes
 from resp_kv.routing.across.parts cimport (
-    ABORT, COMMIT, DECIDE, DONE, HOLD, HOLD_FIRST, MUST_WAIT, NEEDS_KEYS, READ, WATCH, Header, Part, Share,
-    Step, new_part)
+    ABORT, COMMIT, DECIDE, DONE, HOLD, HOLD_FIRST, MUST_WAIT, NEEDS_KEYS, READ, TRY, WATCH, Header, Part,
+    Share, Step, new_part)
 from resp_kv.routing.across.step_job cimport StepJob, answers_in, make_step_job
 from resp_kv.routing.execute.forwarding cimport route_job
 
@@ -117,7 +117,7 @@ cdef class Round:
         cdef Py_ssize_t size = 0
         for part in requests:
             size += self.size_of(part)
-        if self.has_resent and not self.key_count and self.step in (HOLD, READ):
+        if self.has_resent and not self.key_count and self.step in (HOLD, READ, TRY):
             size = max(size, RUNNING_BYTES_MAX // BLIND_JOBS_MAX)
         self.jobs += 1
         self.running_bytes += size
@@ -183,7 +183,7 @@ cdef class Round:
             self.answers[request.partition] = answer
             if answer.verdict != DONE:
                 self.objections.append(answer)
-            elif self.step in (HOLD, HOLD_FIRST, READ, WATCH):
+            elif self.step in (HOLD, HOLD_FIRST, READ, TRY, WATCH):
                 self.note_sizes(request, answer)
         return 0
 

@@ -60,16 +60,18 @@ class Scheduler:
         self.is_due = False
         self.pauses: dict[bytes, int] = {}                 # who wants no new attempts -> until when
         self.unsearched: set[int] = set()                  # partitions whose open parts may be unknown
-        self.counts = dict.fromkeys(("transactions", "attempts", "aborted_attempts", "resolved_attempts"), 0)
+        self.counts = dict.fromkeys(
+            ("transactions", "recordings", "trials", "attempts", "aborted_attempts", "resolved_attempts"), 0)
 
-    def submit(self, job: Any, divided: Divided, then: Then) -> None:
-        """Run the transaction of a job that has been admitted: `then(encoded reply, Failure)`."""
+    def submit(self, job: Any, divided: Divided, then: Then, group_class: type[Group] | None = None) -> None:
+        """Run the transaction of a job that has been admitted: `then(encoded reply, Failure)`. A group of the
+        given class finds its commands first, and `divided` only has the keys that it is known to use."""
         deadline = new_deadline(self.roster, job.levels.write_timeout_ms, job.levels.read_timeout_ms)
         is_alone = bool(job.watched or job.home.tracked or divided.may_fail_in_part)
         age_hlc = self.clock.stamp() if self.clock.agreed else self.clock.last
         self.counts["transactions"] += 1
         self.waiting.append(Transaction(job, divided, then, deadline, age_hlc, self.counts["transactions"],
-                                        is_alone))
+                                        is_alone, group_class=group_class))
         self.router.node.watches.add(self.waiting[-1], job.watched)
         self.depart_soon()
 
@@ -187,10 +189,9 @@ class Scheduler:
         header.age_hlc = first.age_hlc
         header.began_ms = self.clock.now_ms
         header.origin = self.roster.me
-        group = (Attempt if first.holds_keys else Reading)(
+        group = (first.group_class or (Attempt if first.holds_keys else Reading))(
             self.router, party.transactions, header, levels_of_steps(first.job), self.awaited_key(party))
         self.running[header.lane] = group
-        self.counts["attempts"] += first.holds_keys
         return group
 
     def new_lane(self) -> int:
@@ -211,12 +212,11 @@ class Scheduler:
         unanswered = [transaction for transaction in party.transactions if transaction.then is not None]
         if self.running.pop(group.header.lane, None) is not None:
             self.used.difference_update(party.keys)
-        if isinstance(group, Attempt):
-            self.counts["aborted_attempts"] += group.phase is Phase.ABORTED
-            if group.phase is Phase.FINISHED:
-                self.free_lanes.append((group.header.lane, group.header.number))
-                self.note_progress(party)
-        elif group.pins and not unanswered:
+        phase = None if group.attempt is None else group.attempt.phase
+        self.counts["aborted_attempts"] += phase is Phase.ABORTED
+        if phase is Phase.FINISHED or (phase is None and party.transactions[0].holds_keys):
+            self.free_lanes.append((group.header.lane, group.header.number))
+        if phase is Phase.FINISHED or (phase is None and group.header.lane and not unanswered):
             self.note_progress(party)
         if len(self.contended) > CONTENDED_KEYS_MAX:
             self.contended.clear()
@@ -258,4 +258,6 @@ def kind_of(transaction: Transaction) -> object:
     """Return what is equal for the transactions that may be joined."""
     if transaction.is_alone:
         return transaction
+    if transaction.group_class is not None:
+        return transaction.group_class, transaction.holds_keys
     return transaction.holds_keys, transaction.pins_keys, transaction.job.resp, transaction.overwritten

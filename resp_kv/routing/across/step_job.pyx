@@ -19,8 +19,8 @@ from libc.stdint cimport uint8_t, uint64_t
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.routing.across.parts cimport (
     ABORT, CHECK, COMMANDS, COMMIT, DECIDE, DONE, HEADER, HOLD, HOLD_FIRST, INSPECT, NAMES, PIN, PINNING,
-    READ, REPEATED, REPLIES, REREAD, TIMES, UNPIN, VALIDATE, VERSIONS, WATCH, WATCHES, Part, Share, part_key,
-    take_header, take_part, write_header, write_number, write_part)
+    READ, REPEATED, REPLIES, REREAD, TIMES, TRY, UNPIN, VALIDATE, VERSIONS, WATCH, WATCHES, Part, Share,
+    part_key, take_header, take_part, write_header, write_number, write_part)
 from resp_kv.routing.across.steps cimport run_step
 from resp_kv.routing.execute.context cimport CommandContext
 from resp_kv.routing.execute.forwarding cimport RoutedJob
@@ -50,7 +50,7 @@ cdef StepJob make_step_job(Roster roster, Step step, Header header, list request
     job.begin(None, [], 0, header.resp, None, levels)
     job.step, job.header, job.requests, job.queued = step, header, requests, []
     job.is_transaction = True
-    job.needs_log = step not in (READ, VALIDATE, WATCH, PIN, UNPIN, REREAD)
+    job.needs_log = step not in (READ, VALIDATE, WATCH, PIN, UNPIN, REREAD, TRY)
     job.of_many = len(requests) > 1
     job.stored = [share.key for part in requests for share in part.shares if share.key]
     if job.needs_log and step != CHECK:
@@ -74,11 +74,11 @@ cdef class StepJob(Job):
         return self.header.age_hlc if self.step in (HOLD, HOLD_FIRST) or self.pins_keys() else 0
 
     def pins_keys(self):
-        return self.step in (HOLD, READ, PIN) and (<Part>self.requests[0]).pins
+        return self.step in (HOLD, READ, PIN, TRY) and (<Part>self.requests[0]).pins
 
     def joins_keys(self):
         """Once an attempt is past its holds, complete marks stand in for ties."""
-        return self.step in (HOLD, HOLD_FIRST, READ)
+        return self.step in (HOLD, HOLD_FIRST, READ, TRY)
 
     def passes_pins(self):
         return True
@@ -178,10 +178,10 @@ def decoded_step(router, command):
         header = take_header(&source)
         while source.at < source.end:
             requests.append(take_part(&source, True))
-            check_request(roster, router.node.keyspaces, requests[-1], step in (INSPECT, WATCH))
+            check_request(roster, router.node.keyspaces, requests[-1], step in (INSPECT, WATCH, TRY))
     except (Malformed, OverflowError) as error:
         raise BadFrame(f"{DAMAGED}: {error}") from None
-    if step > REREAD or not requests or header.home >= len(roster.plans) or (
+    if step > TRY or not requests or header.home >= len(roster.plans) or (
             step <= INSPECT and not header.lane) or (step < INSPECT and not header.number):
         raise BadFrame(DAMAGED)
     cdef StepJob job = make_step_job(roster, <Step>step, header, requests, levels)
@@ -204,8 +204,8 @@ cdef int check_request(Roster roster, list keyspaces, Part part, bint has_only_k
 
 
 cdef int fields_of_request(Step step, Part request) noexcept:
-    if step in (HOLD, HOLD_FIRST, READ):
-        return NAMES | COMMANDS | WATCHES | PINNING * request.pins
+    if step in (HOLD, HOLD_FIRST, READ, TRY):
+        return NAMES | COMMANDS | WATCHES | PINNING * request.pins | TIMES * (request.time_ms != 0)
     if step == PIN:
         return NAMES | PINNING * request.pins
     if step == REREAD:
@@ -220,6 +220,8 @@ cdef int fields_of_answer(Step step, Part answer) except -1:
         return HEADER | TIMES
     if step == WATCH:
         return WATCHES
+    if step == TRY:
+        return TIMES | REPLIES | VERSIONS | WATCHES
     return TIMES | REPLIES | (VERSIONS if step == READ or answer.compares_reads else 0)
 
 

@@ -15,6 +15,10 @@
     PIN         wait until the keys are neither held nor pinned, for an attempt that has nothing yet
     UNPIN       only end the attempt's pins, as its check and its end do (step_job.pyx)
     REREAD      run the commands of compared keys again, at the time of their attempt
+    TRY         run recorded commands on trial, and say what their keys hold (trials.pyx)
+
+A TRY or HOLD of recorded commands names their time, and runs them at that. Its answer says from when on
+anything in it is outdated, which may be at once.
 
 Any step may come late, or twice. These invariants are checked, and a broken one halts the node:
 
@@ -29,7 +33,6 @@ from cluster.atomic.marking cimport (
 from cluster.atomic.receipts cimport RECEIPT_MS, RECEIPT_REPLY_BYTES_MAX
 from cluster.atomic.view cimport View
 from cluster.placement.keys cimport PREFIX_BYTES
-from cluster.storage.shared cimport Lookups, Shared
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.fields cimport Input
 from cluster.versions.hlc cimport LOGICAL_BITS
@@ -38,20 +41,25 @@ from cluster.versions.version cimport Version
 from libc.stdint cimport uint8_t, uint64_t
 from resp_kv.routing.across.bounds cimport (
     JOB_WEIGHT_MAX, limits_of, refusal_of_sizes, use_limits, weight_of_name, weight_of_trial)
-from resp_kv.routing.across.commands cimport keyspace_of, run_commands
+from resp_kv.routing.across.commands cimport keyspace_of, run_commands, run_on_trial
 from resp_kv.routing.across.parts cimport (
     ABORT, ABORTED, CHANGED, CHECK, CLOSE, COMMANDS, COMMIT, COMMITTED, DECIDE, DONE, HEADER, HELD, HOLD,
     HOLD_FIRST, INSPECT, LIMITS, MUST_WAIT, NAMES, NEEDS_KEYS, NO_PART, OVERWRITTEN, PIN, READ, REPEATED,
-    REPLIES, REREAD, SUPERSEDED, TIMES, UNKNOWN, UNPIN, VALIDATE, VERSIONS, WATCH, YIELDS, Part, Share,
+    REPLIES, REREAD, SUPERSEDED, TIMES, TRY, UNKNOWN, UNPIN, VALIDATE, VERSIONS, WATCH, YIELDS, Part, Share,
     Verdict, encoded_part, new_part, new_share, part_key, take_part)
+from resp_kv.routing.across.trials cimport is_later, try_recorded, with_outcomes
 
 from cluster.atomic.mark_waits import RESERVED
 from cluster.atomic.seen_writes import check_can_log
 from cluster.branches import reached
 from cluster.collections.expiring_hash import count_fields
 from cluster.errors import NeedsDisk, StoreError
+from cluster.quorum.failure import refusal
 from resp_kv.routing.across.commands import DAMAGED
 from resp_kv.routing.execute.watching import CLOCK_ERROR_MS, dot_of, holds, watch
+
+CLOCKS_DIFFER = refusal("TIMEOUT the clock of this node is far ahead of that of a key's leader")
+cdef uint64_t AT_ONCE = 1              # as `changes_ms`
 
 
 cdef list run_step(CommandContext context, mark_waits, Step step, Header header, list requests):
@@ -65,6 +73,8 @@ cdef list run_step(CommandContext context, mark_waits, Step step, Header header,
     cdef list answers = [run.answer(request) for request in requests]
     if step == HOLD or step == HOLD_FIRST:
         run.mark_all(requests, answers)
+    elif step == TRY:
+        run.end_trials(answers)
     if run.unchanged:
         note_aliases(run.view, run.unchanged)
     run.view.overlay.passes_marks = False
@@ -102,6 +112,8 @@ cdef class Run:
             return verdict_on(request, DONE)
         if self.step == REREAD:
             return self.read_again(request)
+        if self.step == TRY:
+            return self.try_at_its_time(request)
         return self.read(request) if self.step == READ else self.watch_keys(request)
 
     cdef int halt(self, str invariant) except -1:
@@ -113,7 +125,7 @@ cdef class Run:
 
     cdef bint is_compared(self, Part part, Share share) noexcept:
         """Return whether a key has to keep its version, rather than a mark."""
-        return self.step in (READ, VALIDATE) or (part.compares_reads and not share.has_effects)
+        return self.step in (READ, VALIDATE, TRY) or (part.compares_reads and not share.has_effects)
 
     cdef list marked_keys(self, Part part):
         cdef Share share
@@ -163,7 +175,7 @@ cdef class Run:
             return verdict_on(request, MUST_WAIT)
         self.replies_at = self.context.reply.size
         answer.time_ms, answer.compares_reads = self.view.clock.now_ms, request.compares_reads
-        if self.step == READ or request.compares_reads:
+        if self.step == READ or self.step == TRY or request.compares_reads:
             answer.since_hlc = max(self.view.coordinator.replica.verified[request.partition],
                                    answer.time_ms - <uint64_t>CLOCK_ERROR_MS << LOGICAL_BITS)
         for share in request.shares:
@@ -183,7 +195,11 @@ cdef class Run:
             seen.version, seen.deadline_ms = sight.version, sight.deadline_ms
             if share.watch:
                 note_expiry(answer, sight.changes_ms)
-            if self.is_compared(request, share):
+            if request.time_ms:
+                note_expiry(answer, AT_ONCE if is_later(sight.version, request.time_ms) else sight.changes_ms)
+                if self.is_compared(request, share):
+                    seen.deadline_ms = sight.changes_ms
+            elif self.is_compared(request, share):
                 seen.deadline_ms = answer.time_ms + 1 if sight.has_expired_field else sight.changes_ms
                 if not request.pins:       # otherwise the key is read again
                     note_expiry(answer, seen.deadline_ms)
@@ -207,7 +223,7 @@ cdef class Run:
 
     cdef bint has_other_keys(self, Part request) noexcept:
         """Return whether the attempt may hold or have pinned keys elsewhere."""
-        return self.step == HOLD or (self.step == READ and request.pins)
+        return self.step == HOLD or (self.step in (READ, TRY) and request.pins)
 
     cdef Header pinning_rival(self, Part request, Share share):
         """Return the other attempt whose pin stands in the way of the step, or None."""
@@ -235,21 +251,51 @@ cdef class Run:
             if not share.has_effects:
                 (<Share>answer.shares[at]).replies = run_commands(self.context, share, False)
             elif share.key:
-                (<Share>answer.shares[at]).replies = self.run_on_trial(share)
+                (<Share>answer.shares[at]).replies = run_on_trial(self.context, share, False)
             self.add_weight(answer, weight_of_trial(self.view, share) if share.has_effects else 0)
         return 0
 
-    cdef bytes run_on_trial(self, Share share, bint is_observed=False):
-        """Nothing is counted, and as a rule nobody is told of what the commands do."""
-        cdef int observed = self.context.traffic.observed
-        cdef Shared shared = self.view.source.shared
-        cdef Lookups lookups = shared.lookups, cache_lookups = shared.cache_lookups
-        self.context.traffic.observed = observed * is_observed
+    cdef Part try_at_its_time(self, Part request):
+        """Look at the keys of recorded commands, and run those on trial. This node's stamps pass their time,
+        so that it has come when they are committed."""
+        cdef uint64_t time_hlc = request.time_ms << LOGICAL_BITS
+        cdef tuple present = (self.view.clock.now_ms, self.context.real.now_ms)
+        cdef Part answer
+        cdef Share share
+        cdef Py_ssize_t at
+        if not self.view.clock.believes(time_hlc):
+            raise StoreError(CLOCKS_DIFFER)
+        self.view.clock.follow(time_hlc)
+        self.view.clock.now_ms = self.context.real.now_ms = request.time_ms
         try:
-            return run_commands(self.context, share, False)
+            answer = self.take_turn(request) if request.pins or self.step != TRY else self.look(request)
+            for at, share in enumerate(request.shares if answer.verdict == DONE else ()):
+                if share.key and try_recorded(self.context, self.header, share, answer.shares[at],
+                                              self.step == TRY) and not share.has_effects:
+                    note_expiry(answer, AT_ONCE)
+                self.add_weight(answer, weight_of_trial(self.view, share) if share.has_effects else 0)
         finally:
-            self.context.traffic.observed = observed
-            shared.lookups, shared.cache_lookups = lookups, cache_lookups
+            self.view.clock.now_ms, self.context.real.now_ms = present
+        answer.time_ms = max(present[0], request.time_ms)
+        return answer
+
+    cdef int end_trials(self, list answers) except -1:
+        """The keys are looked at again, so that the entry logs the plain writes which a TRY has seen."""
+        cdef Part answer
+        cdef Share share
+        cdef Sight sight
+        self.drop_writes()
+        for answer in answers:
+            for share in answer.shares if answer.verdict == DONE else ():
+                look_at(self.view, share.key, &sight)
+        return 0
+
+    cdef int drop_writes(self) except -1:
+        """Drop what the trials have written. The run goes on, so the lease of its start still counts."""
+        cdef uint64_t run_ms = self.view.source.run_ms
+        self.view.begin()
+        self.view.source.run_ms, self.view.overlay.passes_marks = run_ms, True
+        return 0
 
     cdef Part read(self, Part request):
         cdef Part answer = self.take_turn(request) if request.pins else self.look(request)
@@ -298,6 +344,8 @@ cdef class Run:
             return verdict_on(request, REPEATED)
         if before.state == HELD or self.is_too_old():
             return verdict_on(request, UNKNOWN)
+        if request.time_ms:
+            return self.try_at_its_time(request)
         cdef Part answer = self.take_turn(request)
         if answer.verdict == DONE:
             self.add_replies(request, answer)
@@ -325,11 +373,8 @@ cdef class Run:
         return self.view.clock.now_ms > self.header.began_ms + RECEIPT_MS // 2
 
     cdef int mark_all(self, list requests, list answers) except -1:
-        """Drop what the trials have written. The run goes on, so the lease of its start still counts."""
-        cdef uint64_t run_ms = self.view.source.run_ms
         cdef Py_ssize_t at
-        self.view.begin()
-        self.view.source.run_ms, self.view.overlay.passes_marks = run_ms, True
+        self.drop_writes()
         for at in range(len(requests)):
             if (<Part>answers[at]).verdict == DONE:
                 self.hold(requests[at], answers[at])
@@ -352,6 +397,8 @@ cdef class Run:
                     continue
                 if sight.changes_ms or sight.has_timed_fields:     # it may have to be read again
                     held.commands = share.commands
+                if request.time_ms:
+                    held.commands = with_outcomes(share.commands, held.replies)
                 if not sight.is_live and sight.version.hlc < line_hlc:
                     held.version = VersionName(line_hlc, 0, 0)
                 if sight.is_collection and not sight.is_live:
@@ -495,7 +542,7 @@ cdef class Run:
     cdef bytes replies_without_key(self, Share share, bint is_observed):
         """Repeat the trial for a key that was missing at the time of the attempt."""
         self.view.put_blind(share.key, b"", True)
-        cdef bytes replies = self.run_on_trial(share, is_observed)
+        cdef bytes replies = run_on_trial(self.context, share, is_observed)
         del self.view.overlay.written[share.key]
         return replies
 

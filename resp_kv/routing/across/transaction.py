@@ -8,7 +8,7 @@ from typing import Any
 
 from cluster.quorum.failure import NOTHING_DONE, Failure, refusal, with_remark
 from cluster.quorum.outcome import GIVEN_UP
-from resp_kv.advice import LARGE_TRANSACTION
+from resp_kv.advice import HASH_TAG, LARGE_TRANSACTION
 from resp_kv.commands.routes import Route
 from resp_kv.resp.encoding import encoded_reply
 from resp_kv.resp.values import NULL_ARRAY
@@ -39,6 +39,7 @@ class Transaction:
     readings: int = 0                      # that were outdated before they could count
     failed_checks: int = 0
     overwritten: tuple[int, ...] = ()      # the partitions in which it has failed a check, the latest first
+    group_class: "type[Group] | None" = None       # of a job whose commands have yet to be recorded
 
     @property
     def closed(self) -> bool:
@@ -59,13 +60,13 @@ class Transaction:
 
     @property
     def takes_keys(self) -> bool:
-        return self.holds_keys or self.pins_keys
+        return self.holds_keys or self.pins_keys or self.group_class is not None
 
     def answer(self, reply: bytes | None, error: Failure | None) -> None:
         then, self.then = self.then, None
         assert then is not None, "a transaction is answered twice"
         if error is not None and error.definite and error.startswith(("TIMEOUT", TOO_LARGE)):
-            error = with_remark(error, LARGE_TRANSACTION)
+            error = with_remark(error, LARGE_TRANSACTION if self.group_class is None else HASH_TAG)
         answer_after(self.deadline, then, reply, error)
 
 
@@ -100,6 +101,11 @@ class Group:
 
     def run(self) -> Steps:
         raise NotImplementedError
+
+    @property
+    def attempt(self) -> Any:
+        """The Attempt that has tried to hold its keys, or None."""
+        return None
 
     def new_round(self, step: Step, requests: list[Part]) -> Round:
         first = self.transactions[0]
@@ -215,7 +221,7 @@ class Group:
         self.contended += [share.key for answer in stopped.objections for share in answer.shares]
         if any(answer.verdict == Verdict.CHANGED for answer in stopped.objections):
             (watcher,) = self.transactions
-            watcher.answer(encoded_reply(NULL_ARRAY, self.header.resp == 3), None)
+            watcher.answer(encoded_reply(NULL_ARRAY, watcher.job.resp == 3), None)
         elif stopped.failures and not self.keeps_queueing(stopped):
             self.refuse(self.using(stopped.failures), next(iter(stopped.failures.values())))
 

@@ -17,6 +17,7 @@ from resp_kv.resp.encoding import elements_of
 
 MOVING = frozenset(("blmove", "brpoplpush"))
 READING = frozenset(("xread", "xreadgroup"))
+NOTHING = frozenset((b"*-1\r\n", b"$-1\r\n", b"_\r\n"))      # as an encoded reply
 TOGETHER = b""                       # the turn of clients that are all notified at once
 GROUP = b"g"                         # the prefix of the turn of a consumer group
 

@@ -42,6 +42,7 @@ from resp_kv.resp.encoding import elements_of
 from resp_kv.resp.values import BLOCKED, OK, Encoded
 from resp_kv.routing.blocking.arguments import (
     MOVING,
+    NOTHING,
     READING,
     denial_of,
     divided,
@@ -62,7 +63,6 @@ from resp_kv.routing.scatter import ScatterGather, concatenated, failure_in
 
 RETRY_MS = 50
 GRACE_MS = 10                        # for a pop that is in flight when its client times out
-NOTHING = frozenset((b"*-1\r\n", b"$-1\r\n", b"_\r\n"))
 LIST_OR_NONE = frozenset((b"+list\r\n", b"+none\r\n"))
 
 
@@ -100,6 +100,13 @@ class BlockedClient:
     def has_keys_together(self) -> bool:
         """Whether some of the keys that it tries may change in one transaction."""
         return len(set(map(unit_of, self.tried))) < len(self.tried)
+
+    @property
+    def moves_across(self) -> bool:
+        """Whether it moves an element to another slot, so that its pop is recorded."""
+        database = self.client.keyspace.database
+        return self.command.name in MOVING and unit_of(self.keys[0]) != unit_of(
+            stored_key(database, self.args[2]))
 
     @property
     def wants_new_entries(self) -> bool:
@@ -315,7 +322,7 @@ class BlockedClient:
         self.is_busy = self.is_pop_sent = True
         parts = ScatterGather(len(jobs), partial(self.popped, jobs[0], keys))
         for number, job in enumerate(jobs):
-            router.run(job, parts.slot(number))
+            (router.recorder.submit if self.moves_across else router.run)(job, parts.slot(number))
 
     def popped(self, job: Any, keys: list[bytes], replies: list[bytes | None], error: Any) -> None:
         self.end_attempt()
@@ -403,7 +410,8 @@ class BlockedClient:
                 self.wait(self.notified)
 
         if self.command.name in MOVING:
-            self.query([[[b"TYPE", key] for key in self.args[1:3]]], found_types)
+            types = [[b"TYPE", key] for key in self.args[1:3]]
+            self.query([[one] for one in types] if self.moves_across else [types], found_types)
         else:
             self.wait(self.notified)
 

@@ -71,7 +71,7 @@ class BlockedClients:
         if client.replies.count:
             return WAIT
         if not client.queued:
-            self.check_slots(client, command, stored)
+            self.check_slots(client, command, args, stored)
         waiter = self.waiting.enter(client)
         if waiter.blocked is not None:
             return BLOCKED
@@ -121,11 +121,12 @@ class BlockedClients:
         self.waiting.leave_queues(client, self.waiting.waiters[client])
         client.wake()
 
-    def check_slots(self, client: Any, command: Any, stored: list[bytes]) -> None:
+    def check_slots(self, client: Any, command: Any, args: list[bytes], stored: list[bytes]) -> None:
         """Raises CommandError CROSSSLOT."""
         if is_in_whole(stored[0]) or are_together(stored):
             return
-        if command.name in MOVING or self.router.redirects.mode == "yes":
+        if self.router.redirects.mode == "yes" or (command.name in MOVING and not self.router.recorder.serves(
+                self.router.job_of(client, command, args))):
             raise self.router.cross_slot(client)
 
     def release_if_over(self, client: Any) -> bool:

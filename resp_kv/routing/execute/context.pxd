@@ -14,6 +14,8 @@ cdef class RunConditions:
     cdef Py_ssize_t lines              # that the script under way has asked to log
     cdef object fault                  # the first that a command of this run has met, or None
     cdef public bint has_added         # a script has begun to write with a command that a full disk refuses
+    cdef readonly bint may_leave_slot  # see Job
+    cdef readonly object recorder      # takes the calls of its scripts (routing/recording); or None
     cdef int begin_script(self) except -1
 
 

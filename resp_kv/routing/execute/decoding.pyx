@@ -11,8 +11,8 @@ from resp_kv.routing.execute.batch_job cimport BatchJob, make_batch_job
 from resp_kv.routing.execute.command_keys cimport (
     are_together, known_row, locked_by, may_go_without_keys, named_by)
 from resp_kv.routing.execute.job cimport (
-    BATCH, DB, NO_TOUCH, NUMBERS, OF_MANY, READ_LEVEL, READ_TIMEOUT_MS, TRANSACTION, WATCHED, database_after,
-    make_job)
+    BATCH, DB, MAY_LEAVE_SLOT, NO_TOUCH, NUMBERS, OF_MANY, READ_LEVEL, READ_TIMEOUT_MS, TRANSACTION, WATCHED,
+    database_after, make_job)
 
 from cluster.bus.wire import BadFrame
 from cluster.quorum.failure import refusal
@@ -39,6 +39,8 @@ cpdef Job decoded_job(node, bytes key, bytes body, int flags, int write_level, w
     cdef list head = take_line(body, &at)
     cdef Job job
     take_numbers(head, numbers)
+    cdef bint may_leave_slot = numbers[TRANSACTION] & MAY_LEAVE_SLOT != 0
+    numbers[TRANSACTION] &= ~MAY_LEAVE_SLOT
     cdef Levels levels = Levels.__new__(Levels)
     levels.read, levels.read_timeout_ms = numbers[READ_LEVEL], numbers[READ_TIMEOUT_MS]
     levels.write, levels.write_timeout_ms = write_level, write_timeout_ms
@@ -55,7 +57,7 @@ cpdef Job decoded_job(node, bytes key, bytes body, int flags, int write_level, w
     else:
         job = make_job(None, None, numbers[DB], 3 if flags & RESP3 else 2, None, levels)
         take_commands(job, numbers, lines_from(body, at), node.keyspaces)
-    job.no_touch = flags & NO_TOUCH != 0
+    job.no_touch, job.may_leave_slot = flags & NO_TOUCH != 0, may_leave_slot
     if len(head) > NUMBERS:
         job.user = node.users.sent(head[NUMBERS])
     return job
@@ -123,7 +125,8 @@ cdef int take_numbers(list head, int64_t* numbers) except -1:
         word = head[i]
         if not parse_integer(word, len(word), &numbers[i]) or not 0 <= numbers[i] <= NUMBER_MAX:
             raise BadFrame(DAMAGED)
-    if numbers[TRANSACTION] > OF_MANY or not (1 <= numbers[READ_LEVEL] < 100 or numbers[READ_LEVEL] in TEXTS):
+    if numbers[TRANSACTION] & ~MAY_LEAVE_SLOT > OF_MANY or not (
+            1 <= numbers[READ_LEVEL] < 100 or numbers[READ_LEVEL] in TEXTS):
         raise BadFrame(DAMAGED)
     return 0
 

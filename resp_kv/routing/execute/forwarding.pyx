@@ -50,6 +50,7 @@ from cluster.quorum.outcome import (
     of_level)
 from cluster.standing.handover import DISK_FAILED
 from resp_kv.commands.messages import report
+from resp_kv.commands.scripts.run import LEAVES_SLOT
 from resp_kv.resp.encoding import elements_of
 from resp_kv.resp.held import HeldBytes
 from resp_kv.resp.values import Encoded
@@ -126,6 +127,8 @@ cdef class RoutedJob(Task):
         return 0
 
     cdef int answer(self, bytes reply, error) except -1:
+        if error is not None and self.job.may_leave_slot and error == LEAVES_SLOT and self.is_recorded():
+            return 0
         self.note_answered()
         self.return_ticket()
         end_wait(&self.deadline.waits, self.coordinator.env)
@@ -134,6 +137,16 @@ cdef class RoutedJob(Task):
             return deliver(self.node, self.job, reply, error, self.then)
         finally:
             swap_ending(outer)
+
+    def is_recorded(self):
+        """A script has tried to leave its slot, and nothing was done. Return whether the job goes on as a
+        recording. A batch is first divided into single commands."""
+        cdef Job job = self.job
+        job.may_leave_slot = False
+        if job.batch is not None and not job.batch.claim_connection():
+            return False
+        self.router.recorder.take_over(job, job.is_batch, self.recovered)
+        return True
 
     cdef int answer_with_report(self, list lines, bytes reply) except -1:
         self.note_answered()

@@ -14,6 +14,7 @@ cdef enum:                             # the numbers in the first line of an enc
 
 cdef enum:
     OF_MANY = 2                        # in place of 1 for TRANSACTION: the commands are of several clients
+    MAY_LEAVE_SLOT = 4                 # is added to TRANSACTION
     BATCH = 64                         # among the flags of its frame
     NO_TOUCH = 4                       # the same
 
@@ -45,6 +46,7 @@ cdef class Job:
     cdef bint of_many                  # they are of several clients, so it waits for no key
     cdef public bint is_all_blind      # of a batch
     cdef bint no_touch                 # its client has CLIENT NO-TOUCH
+    cdef public bint may_leave_slot    # a script that tries to is undone, and recorded at its client's node
     cdef public bint needs_log         # it reads or writes a receipt
 
     cdef int begin(self, Command row, list args, int db, int resp, home, Levels job_levels) except -1

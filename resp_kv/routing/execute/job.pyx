@@ -240,7 +240,7 @@ cdef class Job:
         context.instant = self.instant
         context.prepare(node, view, self.db, self.resp, self.home, self.user)
         context.no_touch = self.no_touch
-        self.instant.has_added = False
+        self.instant.has_added, self.instant.may_leave_slot = False, self.may_leave_slot
         self.instant.draws, channels = 0, node.channels
         channels.held = self.messages = []
         self.instant.fault, self.instant.scripts = None, 0
@@ -334,8 +334,9 @@ cdef class Job:
         """Return a line of numbers, then the watched dots, then the commands. The node's `scripts` learn the
         text of each EVAL; `with_texts`, they also turn each EVALSHA into an EVAL."""
         cdef ReplyBuffer out = ReplyBuffer.__new__(ReplyBuffer)
-        cdef int64_t[NUMBERS] numbers = [self.db, self.levels.read, self.levels.read_timeout_ms,
-                                         (self.row is None) + self.of_many, len(self.watched)]
+        cdef int64_t[NUMBERS] numbers = [
+            self.db, self.levels.read, self.levels.read_timeout_ms,
+            (self.row is None) + self.of_many + MAY_LEAVE_SLOT * self.may_leave_slot, len(self.watched)]
         cdef char[24] digits
         cdef int64_t number
         cdef bytes user = user_to_send(self)

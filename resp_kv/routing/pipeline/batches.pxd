@@ -3,17 +3,20 @@ from resp_kv.node.traffic cimport Traffic
 from resp_kv.resp.parser cimport Arg
 from resp_kv.routing.execute.job cimport Job
 from resp_kv.routing.pipeline.pipeline cimport Pipeline
+from resp_kv.routing.recording.reach cimport Reach, Reaches
 
 cdef struct Words:                     # a command as its connection has parsed it
     const Arg* argv
     Py_ssize_t argc
     int db, resp
+    Reach reach                        # of a script in a spread database; STAYS for any other command
     bint readonly                      # its client has sent READONLY
 
 
 cdef class Batches:
     cdef readonly object router
     cdef Traffic traffic
+    cdef Reaches reaches
     cdef tuple shared                  # two dicts: scope -> the Batch that takes more clients; the blind one
     cdef int flush(self) except -1
 

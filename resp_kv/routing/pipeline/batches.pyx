@@ -15,6 +15,7 @@ each key in a spread database. Its consecutive commands in a whole database shar
 Clients that share a batch must not harm each other, and neither must partitions. A shared batch waits for no
 key. If it fails as a whole without having done anything, its commands go again: by partition, then by client,
 then one by one. Those get their replies together, so they share one Deadline once they have met a fault.
+Commands beside a script that may leave its slot are not divided by partition, since they keep their order.
 """
 
 import logging
@@ -37,10 +38,11 @@ from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.routing.execute.batch_job cimport BatchJob, make_batch_job
 from resp_kv.routing.execute.command_keys cimport is_in_whole, known_row
 from resp_kv.routing.execute.job cimport may_have_effects
-from resp_kv.routing.pipeline.pipeline cimport PendingReply, first_of
+from resp_kv.routing.pipeline.pipeline cimport ANY_KEY, OWN_KEYS, OWN_SLOT, Extent, PendingReply, first_of
 from resp_kv.routing.pipeline.reply_queue cimport Reply
 from resp_kv.routing.pipeline.slow_replies cimport (
     all_waits, charge_log_write, felt_usec, keep_quick, may_be_held_up, own_usec, was_slow)
+from resp_kv.routing.recording.reach cimport STAYS
 from resp_kv.routing.route cimport PLAIN_WRITE, kind_of_job
 
 from cluster.branches import reached
@@ -85,6 +87,7 @@ cdef enum:                         # PendingReply.traits
     IS_SILENT = 64
     HAS_EFFECTS = 128
     IS_WRAPPED = 256               # it travels as a transaction, since it has no key
+    MAY_ROAM = 512                 # it has a script that may leave its slot, and so may use any key
 
 
 cdef class Batches:
@@ -92,6 +95,7 @@ cdef class Batches:
 
     def __init__(self, router, Traffic traffic):
         self.router, self.traffic, self.shared = router, traffic, ({}, {})
+        self.reaches = router.recorder.reaches
 
     cdef int flush(self) except -1:
         """Send them all to their leaders."""
@@ -104,10 +108,12 @@ cdef class Batches:
             for pipeline in batch.clients:
                 del pipeline.gathering[batch.scope]
         for batch in batches:
-            if batch.may_need_one_partition() and batch.spans_partitions():
-                batch.divide_by_partition(None)
-            else:
+            if not (batch.may_need_one_partition() and batch.spans_partitions()):
                 batch.launch()
+            elif batch.traits & MAY_ROAM:
+                batch.divide_by_client(None)
+            else:
+                batch.divide_by_partition(None)
         return 0
 
 
@@ -132,6 +138,7 @@ cdef class Batch:
     cdef object later_parts            # the deque of Batches of which the next leaves after this one, or None
     cdef Py_ssize_t commands, slow
     cdef bint has_left
+    cdef bint is_apart                 # commands of its clients in other partitions have gone their own way
     cdef int traits                    # IS_BLIND if all commands have it, the others if any has
 
     cdef bint has_room(self, int db, int resp, Levels levels, int share, Py_ssize_t bytes_max) except -1:
@@ -189,6 +196,9 @@ cdef class Batch:
         job.script_texts, job.count, job.writes = self.script_texts, self.commands, self.traits & HAS_EFFECTS
         job.is_transaction, job.of_many = self.traits & IS_TRANSACTION, len(self.clients) > 1
         job.is_all_blind = self.traits & IS_BLIND
+        if self.traits & HAS_SCRIPT and not self.is_whole():
+            recorder = self.router.recorder
+            job.may_leave_slot = recorder.is_available if job.of_many else recorder.serves(job)
         if self.deadline is None:
             self.deadline = new_deadline(self.roster, self.levels.write_timeout_ms,
                                          self.levels.read_timeout_ms)
@@ -205,6 +215,14 @@ cdef class Batch:
             self.router.node.others.note_fault()
             then(None, "ERR internal error, see the server's log")
         return 0
+
+    def claim_connection(self):
+        """A script has tried to leave its slot. Return whether it is the batch's only command, and no other
+        of its connection can pass it or be passed."""
+        cdef PendingReply pending = self.replies[0]
+        cdef Pipeline pipeline = pending.pipeline
+        return self.commands == 1 and (
+            (pending.traits & MAY_ROAM and not self.is_apart) or pipeline.claim_all(pending))
 
     def has_watching_client(self):
         return any([client is not None and client.watched for client in self.clients.values()])
@@ -364,29 +382,35 @@ cdef class Batch:
 
     cdef bint retry(self, error) except -1:
         """Send its commands again in smaller batches if that is safe and may help, or return False."""
-        cdef PendingReply pending
-        cdef Batch part
         if not error.definite or self.commands == 1:
             return False
         if self.spans_partitions():
-            self.divide_by_partition(None)
-            return True
-        if error.is_transient and error.cause not in (Cause.NOT_MERGEABLE, Cause.ONE_COMMAND) and (
+            if not self.traits & MAY_ROAM:
+                self.divide_by_partition(None)
+                return True
+        elif error.is_transient and error.cause not in (Cause.NOT_MERGEABLE, Cause.ONE_COMMAND) and (
                 not self.meets_one_level()):
             return False
+        self.divide_by_client(error)
+        return True
+
+    cdef int divide_by_client(self, error) except -1:
+        """Send the commands of each client by themselves, or one by one if they are all of one client.
+        `error` is that of the batch, or None if it has not been sent."""
+        cdef PendingReply pending
+        cdef Batch part
         parts = self.divided([pending.pipeline for pending in self.replies])
         if len(parts) > 1 and error == WRITES_TOO_MUCH:
-            self.launch_by_turns(parts)
-            return True
+            return self.launch_by_turns(parts)
         for part in parts.values():
-            if len(parts) > 1:
+            if len(parts) > 1 and (error is not None or not part.spans_partitions()):
                 self.launch_part(part)
                 continue
             part.separate()
             part.singles, part.outcomes = list(part.divided(list(range(len(part.replies)))).values()), []
-            part.deadline = self.deadline if error.is_transient else None
+            part.deadline = self.deadline if error is not None and error.is_transient else None
             part.send_next()
-        return True
+        return 0
 
     cdef bint meets_one_level(self) except -1:
         """Return whether the replicas that live are enough for either its reads or its writes, as at ALL."""
@@ -422,6 +446,7 @@ cdef class Batch:
         cdef Batch part
         for partition, part in self.divided([self.partition_of(one) for one in self.replies]).items():
             if wanted is None or partition in wanted:
+                part.is_apart = True
                 self.launch_part(part)
         return 0
 
@@ -443,7 +468,7 @@ cdef class Batch:
                 part = parts[label] = new_batch(self.router, self.roster, self.db, self.resp, self.levels)
                 part.script_texts = self.script_texts
                 part.earlier = self.deadline or self.earlier
-                part.pins = self.pins
+                part.pins, part.is_apart = self.pins, self.is_apart
             part.clients[pending.pipeline] = self.clients[pending.pipeline]
             part.text.raw(<char*>text + at, pending.text_bytes)
             at += pending.text_bytes
@@ -509,6 +534,8 @@ cdef bint enqueue(Pipeline pipeline, Job job, bint touches_others, bint silent) 
         traits |= IS_PRIVATE
     for row, args in commands:
         traits |= HAS_SCRIPT * (row.route == SCRIPT) | HAS_EFFECTS * may_have_effects(row)
+        if row.route == SCRIPT and job.may_leave_slot:
+            traits |= MAY_ROAM * ((<Batches>pipeline.batches).reaches.of(row, args) != STAYS)
         traits |= IS_NARROW * (row.route == SORT or not (row.first_key or row.keys_of(args)))
     cdef PendingReply pending = reserve(pipeline, job.db, job.resp, job.levels, job.stored, traits)
     if pending is None:
@@ -532,6 +559,7 @@ cdef bint enqueue(Pipeline pipeline, Job job, bint touches_others, bint silent) 
 cdef bint enqueue_words(Pipeline pipeline, Command row, const Words* words, keys) except -1:
     """`enqueue` for a command that takes the log, of a client that may run it and wants its reply."""
     cdef int traits = HAS_EFFECTS * row.is_write | (HAS_SCRIPT | TOUCHES_OTHERS) * (row.route == SCRIPT)
+    traits |= MAY_ROAM * (words.reach != STAYS)
     cdef PendingReply pending = reserve(
         pipeline, words.db, words.resp, pipeline.levels(words.readonly), keys, traits)
     if pending is None:
@@ -554,7 +582,7 @@ cdef bint enqueue_message(Pipeline pipeline, list args) except -1:
     """Put a PUBLISH or SPUBLISH into the connection's batch of a whole database, if that has not left yet and
     may publish other messages, by scripts, transactions or events. Return whether it has joined."""
     cdef Batch batch = <Batch>pipeline.exclusive
-    if batch is None or batch.has_left or not batch.traits & HAS_EFFECTS or not (
+    if batch is None or batch.has_left or not batch.traits & HAS_EFFECTS or not batch.is_whole() or not (
             pipeline.traffic.observed or batch.traits & (HAS_SCRIPT | IS_TRANSACTION)):
         return False
     cdef PendingReply pending = reserve(
@@ -614,7 +642,7 @@ cdef PendingReply reserve(Pipeline pipeline, int db, int resp, Levels levels, ke
                 or goes_another_way(batch, traits) or keeps_reads_apart(batch, traits)):
             batch = new_batch(batches.router, roster, db, resp, levels)
             batch.scope = scope
-    pending = pipeline.join(batch, keys, traits & TOUCHES_OTHERS, traits & IS_SILENT)
+    pending = pipeline.join(batch, keys, extent_of(keys, traits), traits & IS_SILENT)
     if pending is None:
         return None
     if not batch.replies:
@@ -624,6 +652,12 @@ cdef PendingReply reserve(Pipeline pipeline, int db, int resp, Levels levels, ke
         batch.clients[pipeline], pipeline.gathering[batch.scope] = pipeline.owner, batch
     pending.traits = traits
     return pending
+
+
+cdef inline Extent extent_of(keys, int traits) except *:
+    if not traits & TOUCHES_OTHERS:
+        return OWN_KEYS
+    return ANY_KEY if traits & MAY_ROAM or is_in_whole(first_of(keys)) else OWN_SLOT
 
 
 cdef inline bint goes_another_way(Batch batch, int traits) except -1:

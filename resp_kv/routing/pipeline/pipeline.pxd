@@ -86,6 +86,10 @@ cdef class PendingReply(Reply):
     cpdef take_context(self, uint64_t hlc, uint64_t actor)
 
 
+cdef enum Extent:                          # of the keys that a command may touch
+    OWN_KEYS, OWN_SLOT, ANY_KEY
+
+
 cdef class Pipeline:
     cdef object only_batch                 # that has all commands under way, whose keys are not in `busy` yet
     cdef ReplyQueue replies                   # of its connection: the tickets stand there
@@ -117,6 +121,7 @@ cdef class Pipeline:
     cdef Py_ssize_t window, blind_window   # tickets that may be under way; the same for a GET of unknown size
     cdef int writing                       # commands under way that are no plain reads
     cdef readonly bint alone               # something is under way that may touch any key
+    cdef int recorded                      # how many of those are recorded jobs, which may follow each other
     cdef bint is_batching                  # its last command joined a Batch, whose leader reads the keys
     cdef readonly dict gathering           # scope (Roster.wide_scope_of) -> the Batch that has not left yet
     cdef bint is_draining                  # nothing starts at replicas until all replies have come
@@ -149,10 +154,12 @@ cdef class Pipeline:
     cpdef PendingReply reserve(self, keys, bint silent=*)
     cdef PendingReply reserve_ordered(self, tuple keys, bint silent)
     cpdef PendingReply reserve_exclusive(self, bint silent=*)
-    cdef PendingReply join(self, batch, keys, bint touches_others, bint silent)
+    cdef PendingReply reserve_recorded(self, bint silent)
+    cdef PendingReply join(self, batch, keys, Extent extent, bint silent)
+    cdef bint claim_all(self, PendingReply pending) except -1
     cdef bint extend(self, PendingReply pending) except -1
     cdef PendingReply split(self, PendingReply pending, int commands, Py_ssize_t text_bytes)
-    cdef bint may_join(self, batch, keys, bint touches_others) except -1
+    cdef bint may_join(self, batch, keys, Extent extent) except -1
     cdef object open_batch(self, bytes stored)
     cdef int enter_keys(self, PendingReply pending) except -1
     cdef int enter_only_batch(self) except -1

@@ -3,10 +3,10 @@
 Many commands of a pipeline are under way at once; each has a PendingReply in the connection's line of replies
 (reply_queue.pyx). Commands that could disturb each other wait: of one key, reads may overlap with reads and
 plain writes with plain writes (they go the same way and keep their order). So may transactions across slots
-that write and watch nothing. Everything else only comes when what is under way has ended. So a client sees
-its own commands as if they ran one by one. In a whole database other clients see that order, too: nothing is
-under way there beside one batch or one other command, except for the plain reads and writes of the lower
-levels.
+that write and watch nothing, and recorded jobs. Everything else only comes when what is under way has ended,
+and a script that may use any key has nothing beside its batch. So a client sees its own commands as if they
+ran one by one. In a whole database other clients see that order, too: nothing is under way there beside one
+batch or one other command, except for the plain reads and writes of the lower levels.
 
 A pipeline that has had to wait for one of its keys is likely to do so again, as with pairs of SET and EXPIRE,
 and each wait takes a round trip and a sync. So it then waits for all its replies, and sends the rest of its
@@ -501,6 +501,24 @@ cdef class Pipeline:
         self.replies.add(pending)
         return pending
 
+    cdef PendingReply reserve_recorded(self, bint silent):
+        """The same for a job that is recorded (routing/recording). Others of those may be in flight."""
+        if self.replies.count and not (self.recorded and self.replies.count < self.window):
+            return None
+        cdef PendingReply pending = pending_reply(self, AS_BYTES, ALONE_USE, silent)
+        self.alone = self.has_started = True
+        self.recorded += 1
+        self.replies.add(pending)
+        return pending
+
+    cdef bint claim_all(self, PendingReply pending) except -1:
+        """Let a command of a batch use any key from now on, if it is the last and all others have ended."""
+        cdef list owed = self.unanswered()
+        if owed and (owed[-1] is not pending or not all([(<Reply>one).done_with for one in owed[:-1]])):
+            return False
+        self.exclusive, self.alone = pending.batch, True
+        return True
+
     cdef object open_batch(self, bytes stored):
         """Return the connection's Batch for a stored key if that has not left yet, else None."""
         if not self.gathering:
@@ -508,11 +526,10 @@ cdef class Pipeline:
         return (self.gathering.get(self.coordinator.roster.wide_scope_of(stored, self.write_level))
                 or self.gathering.get(self.coordinator.roster.scope_of(stored)))
 
-    cdef PendingReply join(self, batch, keys, bint touches_others, bint silent):
+    cdef PendingReply join(self, batch, keys, Extent extent, bint silent):
         """Return the PendingReply for a command that runs behind those of a Batch, or None if it has to wait.
-        `keys` is a stored key, or a list of them. A command that `touches_others` reserves the slot of its
-        keys, or everything in a whole database."""
-        if touches_others:
+        `keys` is a stored key, or a list of them."""
+        if extent != OWN_KEYS:
             keys = first_of(keys)
         if self.must_drain():
             return None
@@ -520,7 +537,7 @@ cdef class Pipeline:
             self.only_batch = batch
         elif self.replies.count >= self.window:
             return None
-        elif batch is not self.only_batch and not self.may_join(batch, keys, touches_others):
+        elif batch is not self.only_batch and not self.may_join(batch, keys, extent):
             self.note_conflict()
             return None
         self.batched_left -= self.batched_left != 0
@@ -531,9 +548,9 @@ cdef class Pipeline:
         self.coordinator.roster.count_logged(first_of(keys), True)
         if self.only_batch is None:
             self.enter_keys(pending)
-        if touches_others and unit_of(first_of(keys)) < SLOTS:
+        if extent == OWN_SLOT:
             self.slots[unit_of(first_of(keys))] = batch
-        elif touches_others:
+        elif extent == ANY_KEY:
             self.exclusive, self.alone = batch, True
         self.writing += 1
         self.replies.add(pending)
@@ -578,7 +595,7 @@ cdef class Pipeline:
                     self.enter_keys(pending)
         return 0
 
-    cdef bint may_join(self, batch, keys, bint touches_others) except -1:
+    cdef bint may_join(self, batch, keys, Extent extent) except -1:
         cdef int unit = unit_of(first_of(keys))
         if self.alone and self.exclusive is not batch:
             return False
@@ -592,9 +609,9 @@ cdef class Pipeline:
             for key in <list>keys:
                 if self.busy.get(key, batch) is not batch:
                     return False
-        if not touches_others or self.alone:
+        if extent == OWN_KEYS or self.alone:
             return True
-        if unit >= SLOTS:
+        if extent == ANY_KEY:
             return self.is_all_in(batch)
         for key, holder in self.busy.items():
             if holder is not batch and unit_of(key) == unit:
@@ -698,7 +715,8 @@ cdef class Pipeline:
         """Free what a command has reserved. In a spread database, those of one batch, partition and
         connection end together."""
         if pending.use == ALONE_USE:
-            self.alone = False
+            self.recorded -= self.recorded != 0
+            self.alone = self.recorded != 0
             return 0
         self.writing -= pending.use != READ_USE
         if pending.use == JOINED_USE:

@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.placement.keys import slot_of
-from resp_kv.routing.scan.in_transactions import slot_of_pattern
+from resp_kv.commands.scripts.named_keys import slot_of_pattern
 from tests.resp_kv.mapped import NODES, Mapped
 
 NAMES = sorted(b"key:%d" % number for number in range(60))

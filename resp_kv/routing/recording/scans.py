@@ -1,0 +1,144 @@
+"""KEYS, SCAN, DBSIZE and RANDOMKEY in a recorded job.
+
+All nodes are asked once, as for a plain client, so a scan is complete but not isolated from other writers.
+The recorded writes are not stored yet, and each answer is corrected by those that precede its command.
+"""
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from cluster.errors import StoreError
+from cluster.quorum.failure import as_failure, refusal
+from resp_kv.commands.scan_words import ScanOptions, matching, scan_cursor
+from resp_kv.commands.table import COMMANDS
+from resp_kv.resp.encoding import elements_of, encoded_reply
+from resp_kv.routing.recording.tape import Tape, Track
+from resp_kv.routing.recording.whole_values import string_in
+from resp_kv.routing.scan.all_nodes import ClusterScan, CursorScan
+
+Question = tuple[int, tuple[bytes, ...]]       # database and words
+GUESSES = {b"keys": b"*0\r\n", b"scan": b"*2\r\n$1\r\n0\r\n*0\r\n", b"dbsize": b":0\r\n",
+           b"randomkey": b"$-1\r\n"}
+
+
+class Scans:
+    """The scans of one group. As a step of that, it asks all nodes the `wanted` questions."""
+
+    def __init__(self, router: Any) -> None:
+        self.router = router
+        self.answers: dict[Question, tuple[bytes | None, Any]] = {}    # a reply or an error
+        self.wanted: dict[Question, Any] = {}                          # -> the client that asks
+        self.pages = 1                     # that a SCAN reads ahead; twice as many in each round
+        self.running = 0
+
+    # -- for a run ----------------------------------------------------------------------------
+
+    def call(self, tape: Tape, client: Any, row: Any, args: list[bytes]) -> bytes:
+        """Return the encoded reply of a command. Raises its error, or StoreError if a node has failed."""
+        run = Scan(self, tape, client)
+        value = (run.keys(args[1]) if row.name == "keys" else run.page(args) if row.name == "scan"
+                 else run.size() if row.name == "dbsize" else run.any_key())
+        return encoded_reply(value, client.resp == 3)
+
+    def answer(self, tape: Tape, client: Any, *words: bytes) -> bytes:
+        reply, error = self.answers.get((client.db, words), (None, None))
+        if error is not None:
+            failure = as_failure(error)
+            raise StoreError(failure if failure.endswith("nothing was done") else refusal(failure))
+        if reply is None:
+            self.wanted[client.db, words] = Asker(client, client.db)
+            tape.note_guess()
+            tape.is_outdated = True
+        return reply or GUESSES[words[0]]
+
+    # -- asking -------------------------------------------------------------------------------
+
+    def start(self, then: Callable[[], object]) -> None:
+        wanted, self.wanted = self.wanted, {}
+        self.running = len(wanted)
+        self.pages *= 2
+        for question, asker in wanted.items():
+            self.ask(question, asker, self.pages, then)
+
+    def ask(self, question: Question, asker: Any, pages: int, then: Callable[[], object]) -> None:
+        words = question[1]
+        (CursorScan if words[0] == b"scan" else ClusterScan)(
+            self.router.scans, asker, COMMANDS[words[0]], list(words), None,
+            partial(self.hear, question, asker, pages, then)).start()
+
+    def hear(self, question: Question, asker: Any, pages: int, then: Callable[[], object],
+             reply: bytes | None, error: Any) -> None:
+        self.answers[question] = reply, error
+        db, words = question
+        cursor = string_in(elements_of(reply)[0]) if reply and words[0] == b"scan" and pages > 1 else b"0"
+        if cursor != b"0":
+            following = db, (b"scan", cursor, *words[2:])
+            self.router.coordinator.env.call_later(0, partial(self.ask, following, asker, pages - 1, then))
+            return
+        self.running -= 1
+        if not self.running:
+            then()
+
+
+class Asker:
+    """A client as it is while its script or transaction has selected a database."""
+
+    resp = 2
+
+    def __init__(self, client: Any, db: int) -> None:
+        while hasattr(client, "is_guest"):
+            client = client.home
+        self.client, self.db, self.keyspace = client, db, client.node.keyspaces[db]
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.client, name)
+
+
+class Scan:
+    """One command. `written` are the keys of its database that earlier ones may have changed, by name."""
+
+    def __init__(self, scans: Scans, tape: Tape, client: Any) -> None:
+        self.tape, self.client = tape, client
+        self.answer = partial(scans.answer, tape, client)
+        self.written = {track.name: track for track in tape.tracks.values()
+                        if track.may_write and track.db == client.db}
+
+    def keys(self, pattern: bytes) -> list[bytes]:
+        found = [name for name in names_in(self.answer(b"keys", pattern)) if name not in self.written]
+        return found + [name for name in matching(pattern, list(self.written)) if self.type_of(name)]
+
+    def page(self, args: list[bytes]) -> list[Any]:
+        """Keys that the run has created stand on the last page."""
+        options = ScanOptions(args[2:])
+        cursor, page = elements_of(self.answer(b"scan", b"%d" % scan_cursor(args[1]), *args[2:]))
+        names = names_in(page)
+        if string_in(cursor) == b"0":
+            names += options.chosen([name for name, track in self.written.items() if not self.was_live(track)])
+        return [string_in(cursor), [name for name in dict.fromkeys(names) if name not in self.written or (
+            (kind := self.type_of(name)) and options.type in (None, kind.lower()))]]
+
+    def size(self) -> int:
+        return max(0, int(self.answer(b"dbsize")[1:]) + sum(
+            bool(self.type_of(name)) - self.was_live(track) for name, track in self.written.items()))
+
+    def any_key(self) -> bytes | None:
+        reply = self.answer(b"randomkey")
+        name = None if reply.startswith(b"$-") else string_in(reply)
+        if not self.written or (name is not None and (name not in self.written or self.type_of(name))):
+            return name
+        return next(iter(self.keys(b"*")), None)
+
+    def type_of(self, name: bytes) -> str:
+        """Return "" for a missing key."""
+        reply = self.tape.call(self.client, self.client.db, name, [b"type", name], events=[])
+        return "" if reply == b"+none\r\n" else reply[1:-2].decode()
+
+    def was_live(self, track: Track) -> bool:
+        """Return whether a key was there before the first job. That is a guess until it has had a trial."""
+        self.tape.is_outdated |= track.finding is None
+        return track.finding is not None and bool(track.finding.was_live)
+
+
+def names_in(reply: bytes) -> list[bytes]:
+    return list(map(string_in, elements_of(reply)))

@@ -1,0 +1,9 @@
+from collections.abc import Callable
+from typing import Any
+
+class Scratch:
+    overlay: Any
+    def __init__(self, router: Any, load: Callable[[bytes], Any] | None = None) -> None: ...
+    def run(self, client: Any, db: int, resp: int, row: Any, args: list[bytes],
+            is_observed: bool = False) -> bytes: ...
+    def state(self, key: bytes) -> Any: ...

@@ -1,8 +1,8 @@
 """BullMQ in database 0, with and without a hash tag in the name of its queue.
 
-Twenty producers add one job at a time, beside one worker with a concurrency of 50 (cluster/bullmq.mjs). Nodes
-have the small caches of the tests. CPU is that of all nodes for one job. Each figure is the median of turns in which
-the two queues alternate.
+Twenty producers add one job at a time, beside one worker with a concurrency of 50. Nodes have the small
+caches of the tests. CPU is that of all nodes for one job. Each figure is the median of turns in which the two
+queues alternate.
 """
 
 import argparse

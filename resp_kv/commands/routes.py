@@ -16,7 +16,9 @@
     LISTENERS       counts the subscribers of all nodes
     FLUSH           at the leader of a whole database, else at all nodes
 
-Commands that are not named below get their route from their flags and key positions.
+In a spread database, a script or another command whose keys do not lie together is recorded at its client's
+node (routing/recording). Commands that are not named below get their route from their flags and key
+positions.
 """
 
 from typing import Any

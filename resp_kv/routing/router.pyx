@@ -24,6 +24,7 @@ from resp_kv.routing.execute.forwarding cimport RoutedJob, route_job
 from resp_kv.routing.execute.job cimport Job
 from resp_kv.routing.pipeline.batches cimport Batches, enqueue, may_join
 from resp_kv.routing.pipeline.pipeline cimport PendingReply, Pipeline, check_slot, slot_in
+from resp_kv.routing.recording.reach cimport STAYS
 from resp_kv.routing.route cimport PLAIN_READ, kind_of_job
 from resp_kv.routing.transactions cimport start_transaction
 
@@ -217,7 +218,7 @@ class Router:
         if job.row.route == WATCH:
             return start_watch_across(self, client, job, stored)
         if job.row.route != SCATTER:
-            raise self.cross_slot(client)
+            raise self.cross_slot(client, self.recorder.obstacle(job))
         check_before_scattering(client, job.row.name, job.args)
         if may_join_batches(job, stored):
             return STARTED if ScatteredCommand(self, job, stored, None).join_batches(silent(client)) else WAIT
@@ -270,7 +271,7 @@ class Router:
             check_channels(client.pipeline, row, args)
         if row.route == FLUSH:
             return start_flush(self, client, row, args)
-        if row.route == SCRIPT:
+        if row.route == SCRIPT and self.recorder.reaches.of(row, args) != STAYS:
             job = self.job_of(client, row, args)
             if self.recorder.is_needed(job, [(row, args)], [[]]):
                 return self.start_recorded(client, job)

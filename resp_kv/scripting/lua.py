@@ -15,7 +15,6 @@ from resp_kv import REDIS_VERSION
 from resp_kv.scripting.patterns import BadPattern, Interrupted, matches
 from resp_kv.scripting.state import InPlace, LuaFailed, ScriptFailed, State, TooMuch, as_text
 
-
 MEMORY_BYTES_MAX = 128 << 20             # several copies of the largest value
 ALL_MEMORY_BYTES_MAX = 384 << 20         # where a single call of Lua's own asks for more it is refused
 MEMORY_BYTES_MIN, LIMIT_DIVISOR = 24 << 20, 8      # of a node that has a memory limit

@@ -1,7 +1,7 @@
 """EVAL and EVALSHA: a script runs as one command, and nothing else runs meanwhile.
 
-On a cluster it runs at the coordinator of its keys, as a transaction does: all of KEYS are in one slot, and
-it touches no other slot; in a whole database it may touch any key. What it has written leaves when it ends.
+On a cluster it runs at the leader of its keys, as a transaction does, if those lie in one slot or a whole
+database. Otherwise it is recorded (routing/recording). What it has written leaves when it ends.
 """
 
 from functools import partial

@@ -42,8 +42,8 @@ def may_find_keys(text: bytes) -> bool:
         tables = set() if bindings[b"KEYS"] else {b"KEYS"}
     aliases = Counter(one or other for one, table, other, walked in ALIAS.findall(text)
                       if (table or walked) in tables)
-    named = tables, {name for name, count in aliases.items() if count == bindings[name]}
-    return not all(names_its_keys(*call.groups(), *named) for call in CALL.finditer(text))
+    named = {name for name, count in aliases.items() if count == bindings[name]}
+    return not all(names_its_keys(call[1], call[2], call[3], tables, named) for call in CALL.finditer(text))
 
 
 def names_its_keys(name: bytes | None, words: bytes, after: bytes | None, tables: set[bytes],

@@ -51,7 +51,8 @@ def check_commands(router, Job job, list commands, list named):
                 row.route == MIGRATE or touches_others(row, args)
                 or len(set(named[at])) > 1):
             which = " on several keys" if row.route != SCRIPT and len(set(named[at])) > 1 else ""
-            raise cross_slot(router, job, f"a transaction with '{row.name}'{which} cannot span slots")
+            until = "" if row.route == MIGRATE else " before `resp-kv cluster upgrade`"
+            raise cross_slot(router, job, f"a transaction with '{row.name}'{which} cannot span slots{until}")
 
 
 def check_size(Job job, list named):

@@ -125,9 +125,11 @@ class BlockedClients:
         """Raises CommandError CROSSSLOT."""
         if is_in_whole(stored[0]) or are_together(stored):
             return
-        if self.router.redirects.mode == "yes" or (command.name in MOVING and not self.router.recorder.serves(
-                self.router.job_of(client, command, args))):
+        if self.router.redirects.mode == "yes":
             raise self.router.cross_slot(client)
+        job = self.router.job_of(client, command, args)
+        if command.name in MOVING and not self.router.recorder.serves(job):
+            raise self.router.cross_slot(client, self.router.recorder.obstacle(job))
 
     def release_if_over(self, client: Any) -> bool:
         """Wake a client that has timed out, or whose keys are no longer replicated. Return whether it was."""

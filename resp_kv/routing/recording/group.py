@@ -107,9 +107,10 @@ class Recording(Group):
         self.record()
         while self.transactions:
             tape, stopped = self.tape, [at for at, job in enumerate(self.jobs) if job.was_stopped]
-            requests = tape.requests(bool(stopped or self.refused) or self.was_outdated or not self.needs_holds())
+            needs_all_tried = stopped or self.refused or self.was_outdated or not self.needs_holds()
+            requests = tape.requests(with_foreseen=bool(needs_all_tried))
             if stopped and not (requests or self.scans.wanted or self.is_checked):
-                requests = tape.requests(True, with_known=True)
+                requests = tape.requests(with_foreseen=True, with_known=True)
             if not (requests or self.scans.wanted or stopped):
                 return True
             if self.rounds >= (ROUNDS_MAX if len(self.transactions) == 1 else JOINED_ROUNDS_MAX):
@@ -203,7 +204,8 @@ class Recording(Group):
 
     def release_pins(self, partitions: list[int]) -> None:
         """Nobody waits for this, since pins also end by themselves."""
-        requests = [new_part(partition, list(self.pinned.pop(partition).values())) for partition in partitions]
+        requests = [new_part(partition, list(self.pinned.pop(partition).values()))
+                    for partition in partitions]
         if requests:
             self.new_round(Step.UNPIN, requests).start(lambda: None)
 

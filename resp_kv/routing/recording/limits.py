@@ -17,9 +17,14 @@ def beyond_limit(what: str) -> Failure:
 TOO_MANY_ROUNDS = beyond_limit(f"has at most {ROUNDS_MAX} steps that each depend on the replies of the last")
 
 
+def limits_of(config: Any) -> tuple[int, int]:
+    """Return how many keys and bytes a recording may have at this node."""
+    return KEYS.under(config.sizing.limit_bytes), BYTES.under(config.sizing.limit_bytes)
+
+
 def check_size(config: Any, size: int, key_count: int = 0) -> None:
     """Raise StoreError if so many bytes or keys are too many."""
-    keys_max, bytes_max = [cap.under(config.sizing.limit_bytes) for cap in (KEYS, BYTES)]
+    keys_max, bytes_max = limits_of(config)
     if size > bytes_max or key_count > keys_max:
         raise StoreError(beyond_limit(f"has at most {keys_max} keys, and {bytes_max >> 20} MB of commands or "
                                       "of copied values"))

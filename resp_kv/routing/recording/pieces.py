@@ -79,7 +79,7 @@ class Pieces:
         pieces = [(key, [*head, key, word]) for key, word in zip(self.keys, options.ids, strict=True)]
         if options.group is not None:
             pieces = self.first_failing(pieces, options.group) or pieces
-        found = []
+        found: list[bytes] = []
         for key, words in pieces:
             if (reply := self.call(key, words)).startswith(b"-"):
                 return succeeded(reply) if found and self.row.is_write else reply
@@ -110,7 +110,8 @@ class Pieces:
 
     def on_missing_keys(self) -> bytes:
         """Return the command's reply if its keys are missing, which is an error for bad arguments."""
-        return Scratch(self.tape.router).run(self.client, self.client.db, self.client.resp, self.row, self.args)
+        client = self.client
+        return Scratch(self.tape.router).run(client, client.db, client.resp, self.row, self.args)
 
     def wrong_type(self) -> bytes:
         return b"-%b\r\n" % WrongType().text.encode()

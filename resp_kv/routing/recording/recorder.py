@@ -10,6 +10,7 @@ from typing import Any
 from cluster.placement.cluster_version import RECORDING
 from cluster.placement.databases import is_whole
 from cluster.placement.keys import DATABASE_AT, unit_of
+from cluster.quorum.levels import text_of
 from resp_kv.commands.messages.report import deliver
 from resp_kv.commands.routes import Route
 from resp_kv.commands.scripts.named_keys import finds_keys_beyond
@@ -39,6 +40,12 @@ class Recorder:
         """Return whether the job of a client could be recorded."""
         return (self.is_available and not self.router.scans.is_cluster_client(job.home)
                 and takes_one_log(self.roster, job))
+
+    def obstacle(self, job: Any) -> str:
+        """Return why a plain client's job is not served."""
+        if not self.is_available:
+            return "a command may span slots only after `resp-kv cluster upgrade`"
+        return f"a command may span slots at write level QUORUM, not at {text_of(job.levels.write)}"
 
     def is_needed(self, job: Any, commands: list[tuple[Any, list[bytes]]], named: list[list[bytes]]) -> bool:
         """Return whether a job shall be recorded. `named` has the stored keys of each of its commands."""

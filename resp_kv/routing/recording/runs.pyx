@@ -30,15 +30,12 @@ from resp_kv.commands.scripts.named_keys import finds_keys_beyond
 from resp_kv.errors import CommandError, ScriptKilled
 from resp_kv.messages.reports import SELECTED
 from resp_kv.resp.values import Encoded
-from resp_kv.routing.across.admission import BYTES, KEYS
-from resp_kv.routing.recording.limits import check_size
+from resp_kv.routing.recording.limits import check_size, limits_of
 from resp_kv.routing.recording.pieces import run_in_pieces
 
 cdef enum:
     FIRST_GUESSES_MAX = 1000           # of a job's scripts; four times as many after each stop
     LOOKS_MAX = 50                     # at the clock, each a millisecond or more after the last
-
-cdef Py_ssize_t BYTES_MIN = BYTES.least, KEYS_MIN = KEYS.least
 
 
 @cython.final
@@ -53,7 +50,8 @@ cdef class RecordedJob(Job):
     cdef bytes prefix
     cdef list deferred
     cdef list calls                        # (row, words) of those with keys in its last run
-    cdef Py_ssize_t guesses_max, guesses_before, looks
+    cdef Py_ssize_t guesses_max, guesses_before, looks, calls_at_look
+    cdef Py_ssize_t keys_max, bytes_max
     cdef bint is_checked
     cdef readonly bint was_stopped, was_killed
     cdef readonly object failure
@@ -65,6 +63,7 @@ cdef class RecordedJob(Job):
         self.queued, self.is_transaction = commands if row is None else None, row is None
         self.instant, self.guesses_max = RunConditions.__new__(RunConditions), FIRST_GUESSES_MAX
         self.instant.node, self.watched, self.prefix = job.home.node, job.watched, prefix
+        self.keys_max, self.bytes_max = limits_of(job.home.node.config)
 
     def use_time(self, wall_ns):
         """Set what TIME shows."""
@@ -116,7 +115,7 @@ cdef class RecordedJob(Job):
         StoreError for what undoes the job."""
         cdef Tape tape = self.tape
         cdef bytes reply = None
-        if tape.size > BYTES_MIN or len(tape.tracks) > KEYS_MIN:
+        if tape.size > self.bytes_max or len(tape.tracks) > self.keys_max:
             check_size(tape.router.node.config, tape.size, len(tape.tracks))
         if row.route == ONE_KEY:
             reply = tape.call(client, db, args[1], args, resp, None, row)
@@ -160,8 +159,11 @@ cdef class RecordedJob(Job):
         self.deferred.append(effect)
 
     def is_overdue(self):
-        """Its script looks at the clock. Return whether it has run for long on doubtful replies."""
-        self.looks += len(self.calls) != 0 and (self.tape.guesses != 0 or not self.is_checked)
+        """Its script looks at the clock. Return whether it has run for long on doubtful replies. Time that
+        goes into calls does not count, since their number has limits of its own."""
+        cdef bint is_doubtful = len(self.calls) != 0 and (self.tape.guesses != 0 or not self.is_checked)
+        self.looks += is_doubtful and len(self.calls) == self.calls_at_look
+        self.calls_at_look = len(self.calls)
         return self.looks > LOOKS_MAX
 
 

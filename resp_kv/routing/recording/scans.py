@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any
 
 from cluster.errors import StoreError
+from cluster.placement.keys import stored_key
 from cluster.quorum.failure import as_failure, refusal
 from resp_kv.commands.scan_words import ScanOptions, matching, scan_cursor
 from resp_kv.commands.table import COMMANDS
@@ -63,9 +64,9 @@ class Scans:
 
     def ask(self, question: Question, asker: Any, pages: int, then: Callable[[], object]) -> None:
         words = question[1]
-        (CursorScan if words[0] == b"scan" else ClusterScan)(
-            self.router.scans, asker, COMMANDS[words[0]], list(words), None,
-            partial(self.hear, question, asker, pages, then)).start()
+        scan_class: Any = CursorScan if words[0] == b"scan" else ClusterScan
+        scan_class(self.router.scans, asker, COMMANDS[words[0]], list(words), None,
+                   partial(self.hear, question, asker, pages, then)).start()
 
     def hear(self, question: Question, asker: Any, pages: int, then: Callable[[], object],
              reply: bytes | None, error: Any) -> None:
@@ -96,17 +97,16 @@ class Asker:
 
 
 class Scan:
-    """One command. `written` are the keys of its database that earlier ones may have changed, by name."""
+    """One command."""
 
     def __init__(self, scans: Scans, tape: Tape, client: Any) -> None:
         self.tape, self.client = tape, client
         self.answer = partial(scans.answer, tape, client)
-        self.written = {track.name: track for track in tape.tracks.values()
-                        if track.may_write and track.db == client.db}
 
     def keys(self, pattern: bytes) -> list[bytes]:
-        found = [name for name in names_in(self.answer(b"keys", pattern)) if name not in self.written]
-        return found + [name for name in matching(pattern, list(self.written)) if self.type_of(name)]
+        written = self.written()
+        found = [name for name in names_in(self.answer(b"keys", pattern)) if name not in written]
+        return found + [name for name in matching(pattern, list(written)) if self.type_of(name)]
 
     def page(self, args: list[bytes]) -> list[Any]:
         """Keys that the run has created stand on the last page."""
@@ -114,20 +114,32 @@ class Scan:
         cursor, page = elements_of(self.answer(b"scan", b"%d" % scan_cursor(args[1]), *args[2:]))
         names = names_in(page)
         if string_in(cursor) == b"0":
-            names += options.chosen([name for name, track in self.written.items() if not self.was_live(track)])
-        return [string_in(cursor), [name for name in dict.fromkeys(names) if name not in self.written or (
-            (kind := self.type_of(name)) and options.type in (None, kind.lower()))]]
+            names += options.chosen([name for name, one in self.written().items() if not self.was_live(one)])
+        found = [name for name in dict.fromkeys(names) if self.is_there(name, options.type)]
+        return [string_in(cursor), found]
 
     def size(self) -> int:
         return max(0, int(self.answer(b"dbsize")[1:]) + sum(
-            bool(self.type_of(name)) - self.was_live(track) for name, track in self.written.items()))
+            bool(self.type_of(name)) - self.was_live(track) for name, track in self.written().items()))
 
     def any_key(self) -> bytes | None:
         reply = self.answer(b"randomkey")
-        name = None if reply.startswith(b"$-") else string_in(reply)
-        if not self.written or (name is not None and (name not in self.written or self.type_of(name))):
-            return name
-        return next(iter(self.keys(b"*")), None)
+        if not reply.startswith(b"$-") and self.is_there(string_in(reply)):
+            return string_in(reply)
+        return next(iter(self.keys(b"*")), None) if self.written() else None
+
+    def written(self) -> dict[bytes, Track]:
+        """Return the keys of its database that earlier commands may have changed, by name."""
+        return {track.name: track for track in self.tape.tracks.values()
+                if track.may_write and track.db == self.client.db}
+
+    def is_there(self, name: bytes, wanted_type: str | None = None) -> bool:
+        """Return whether a key that was found, or written, is there after the earlier commands."""
+        track = self.tape.tracks.get(stored_key(self.client.keyspace.database, name))
+        if track is None or not track.may_write:
+            return True
+        kind = self.type_of(name)
+        return bool(kind) and wanted_type in (None, kind.lower())
 
     def type_of(self, name: bytes) -> str:
         """Return "" for a missing key."""

@@ -64,7 +64,7 @@ def test_the_keys_of_entries_in_flight_are_held(nodes, monkeypatch):
 def test_a_script_runs_again_if_it_uses_a_key_that_a_signal_has_let_go(nodes, monkeypatch):
     """Its text does not show that it will."""
     nodes.ask(0, "SET {n}b 1", *["GET {n}a", "GET {n}b"] * 2)
-    script = PAUSE + "KEYS[1] = '{n}b' return redis.call('INCR', KEYS[1])"
+    script = PAUSE + "table.insert(KEYS, 1, '{n}b') return redis.call('INCR', KEYS[1])"
     reply, signals = signals_of(nodes, monkeypatch, script, is_sent=True)
     assert reply == 2 and [bool(work & FILTERED) for work, _ in signals] == [True, False]
 

@@ -201,6 +201,7 @@ def test_readonly_reads_one_replica_at_other_nodes(nodes):
 
 def test_sort_may_read_the_keys_of_its_slot(nodes):
     for client in nodes.clients:
+        client.run("KV.CONSISTENCY", "WRITE", "ONE")       # at which it is not recorded
         client.pipeline("DEL {t}l", "RPUSH {t}l a b", "SET {t}a 2", "SET {t}b 1")
         assert client.pipeline("SORT {t}l BY {t}*", "SET {t}b 3", "SORT_RO {t}l BY {t}* GET {t}*") == [
             [b"b", b"a"], b"OK", [b"2", b"3"]]

@@ -65,11 +65,12 @@ def test_commands_over_several_slots(nodes):
 
 
 @pytest.mark.parametrize("words", ["RENAME a b", "COPY a b", "MSETNX a 1 b 2", "BITOP AND a b c", "LCS a b"])
-def test_only_one_slot_is_atomic(nodes, words):
+def test_only_one_slot_is_atomic_at_a_low_level(nodes, words):
+    nodes.clients[0].run("KV.CONSISTENCY", "WRITE", "ONE")
     assert str(nodes.clients[0].run(*words.split())) == (
-        "CROSSSLOT Keys in request don't hash to the same slot: database 0 is spread over the nodes. "
-        "Give the keys one {tag}, or start a new cluster with cluster-standalone yes "
-        "(resp-kv local --standalone)")
+        "CROSSSLOT Keys in request don't hash to the same slot: database 0 is spread over the nodes, and a "
+        "command may span slots at write level QUORUM, not at ONE. Give the keys one {tag}, or start a new "
+        "cluster with cluster-standalone yes (resp-kv local --standalone)")
 
 
 def test_a_part_that_fails_fails_the_whole(nodes):
@@ -301,8 +302,8 @@ def test_what_a_transaction_cannot_have(nodes):
     assert str(refused).startswith("EXECABORT 'flushall' is not possible inside a transaction")
     assert str(client.pipeline("MULTI", "SET a 1", "SHUTDOWN", "EXEC")[-1]).startswith("EXECABORT ")
     assert client.run("GET", "a") is None
-    assert str(client.pipeline("MULTI", "SET a 1", "COPY a b", "EXEC")[-1]).startswith("CROSSSLOT ")
-    assert str(client.pipeline("WATCH a", "MULTI", "MSETNX b 1 {b}c 1", "EXEC")[-1]).startswith("CROSSSLOT ")
+    refused = client.pipeline("MULTI", "SET a 1", "MIGRATE host 1 b 0 1", "EXEC")[-1]
+    assert str(refused).startswith("CROSSSLOT ")
     assert client.pipeline("MULTI", "EXEC")[-1] == []
     assert str(client.run("EXEC")) == "ERR EXEC without MULTI"
     assert str(client.pipeline("MULTI", "NOSUCH", "EXEC")[-1]).startswith("EXECABORT ")

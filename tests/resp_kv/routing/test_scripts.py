@@ -45,7 +45,8 @@ def test_in_a_transaction(nodes):  # noqa: F811
     ("return redis.call('flushall')", [], "not possible in a script on a cluster"),
     ("return 1", ["a", "b"], "CROSSSLOT"),
 ])
-def test_what_a_script_cannot_do_there(nodes, script, keys, error):  # noqa: F811
+def test_what_a_script_cannot_do_at_a_low_level(nodes, script, keys, error):  # noqa: F811
+    nodes.clients[1].run("KV.CONSISTENCY", "WRITE", "ONE")
     assert error in str(nodes.clients[1].run("EVAL", script, len(keys), *keys))
 
 

@@ -203,6 +203,7 @@ def test_a_transaction_stays_in_one_of_them(nodes, caplog):
 
 def test_crossslot_tells_a_plain_client_of_them(nodes):
     client = nodes.new_client(0)
+    client.run("KV.CONSISTENCY", "WRITE", "ONE")
     for commands in ["MULTI", "RENAME a b", "EXEC"], ["EVAL return 2 a b"], ["BRPOPLPUSH a b 0"]:
         error, _, advice = str(client.pipeline(*commands)[-1]).partition(": ")
         assert error == "CROSSSLOT Keys in request don't hash to the same slot"
@@ -215,6 +216,7 @@ def test_crossslot_tells_a_plain_client_of_them(nodes):
 def test_crossslot_names_only_a_database_that_the_user_may_select(nodes, rules, named):
     client = nodes.new_client(0)
     assert client.pipeline(f"ACL SETUSER shop on nopass ~* +@all {rules}", "AUTH shop any") == [b"OK"] * 2
+    client.run("KV.CONSISTENCY", "WRITE", "ONE")
     error = str(client.run("RENAME", "a", "b"))
     assert re.findall(r"PORT/(\d+)", error) == named and "{tag}" in error
 

@@ -69,7 +69,7 @@ def test_a_run_with_the_same_seed_draws_the_same(rig):
 
     def reply(seed):
         home = RepeatedContext(rig.node, None, 0, 2)
-        home.keyspace, home.instant = connection.keyspace, SimpleNamespace(seed=lambda: seed)
+        home.keyspace, home.instant = connection.keyspace, SimpleNamespace(seed=lambda: seed, recorder=None)
         return scripts.execute(Run(home), connection, function, [], [])
 
     assert reply(1) == reply(1) != reply(2)

@@ -1,7 +1,8 @@
-"""Which transactions keep CROSSSLOT, and what their clients are told to do."""
+"""Which transactions and commands keep CROSSSLOT, and what their clients are told to do."""
 
 import pytest
 
+from cluster.placement.cluster_version import OLDEST
 from cluster.placement.keys import slot_of
 from resp_kv.advice import CROSS_SLOT
 from tests.resp_kv.replicated import Client, nodes
@@ -19,6 +20,12 @@ PIPELINE = "pipeline(transaction=False)"
 def cluster():
     assert slot_of(NEIGHBOUR.encode()) * PARTITIONS >> 14 == slot_of(b"a") * PARTITIONS >> 14
     with five_nodes() as made:
+        yield made
+
+
+@pytest.fixture(scope="module")
+def older():
+    with five_nodes(first_version=OLDEST) as made:
         yield made
 
 
@@ -45,8 +52,8 @@ def two_sets(key):
 @pytest.mark.parametrize(("command", "works_alone"), [
     ("RENAME a b", False), ("MSETNX a 1 b 2", False), ("SINTER a b", False), ("EVAL return 2 a b", False),
     ("RENAME a {a}2", True), ("EVAL return 1 a", True), ("EVAL return 0", True), ("DBSIZE", True)])
-def test_a_command_that_does_not_divide_by_key(cluster, command, works_alone, at_own_node):
-    error = refusal(cluster, lambda key: multi("SET a 1", f"SET {key} 1", command, *at_own_node))
+def test_a_command_that_does_not_divide_by_key_before_the_upgrade(older, command, works_alone, at_own_node):
+    error = refusal(older, lambda key: multi("SET a 1", f"SET {key} 1", command, *at_own_node))
     assert f"'{command.split()[0].lower()}'" in error and "PORT/1," in error
     assert (PIPELINE in error) == works_alone
 
@@ -57,6 +64,8 @@ def test_a_low_level(cluster, level):
     error = refusal(cluster, two_sets, [lowering])
     assert "write level QUORUM" in error and "PORT/1," in error and PIPELINE in error
     assert PIPELINE not in refusal(cluster, two_sets, [lowering, "WATCH a"])
+    for words in ["RENAME", "a"], ["EVAL", "return 1", 2, "a"]:
+        assert "write level QUORUM" in refusal(cluster, lambda key, words=words: [[*words, key]], [lowering])
     assert PIPELINE not in refusal(cluster, lambda key: [["WATCH", "a", key]], [lowering])
 
 
@@ -90,9 +99,12 @@ def test_the_port_for_cluster_clients_answers_as_redis_cluster(nodes):
 
 
 @pytest.mark.parametrize(("dcs", "settings"), [("a", {}), ("aaa", {"cluster-redirect": "yes"})])
-def test_one_node_and_redirecting_nodes_go_by_the_same_rules(dcs, settings):
+def test_one_node_and_redirecting_nodes(dcs, settings):
     with simulated(dcs, partitions=PARTITIONS, settings=settings) as cluster:
-        refusal(cluster, lambda key: multi("SET a 1", f"RENAME a {key}"))
+        if settings:
+            refusal(cluster, lambda key: multi("SET a 1", f"RENAME a {key}"))
+        else:
+            assert cluster.connect(0).pipeline(*multi("SET a 1", "RENAME a b", "GETDEL b"))[-1] == b"1"
         for node in range(len(dcs)):
             for key in SECOND_KEYS:
                 assert cluster.connect(node).pipeline(["WATCH", "a", key], *two_sets(key)) == [b"OK"] * 2

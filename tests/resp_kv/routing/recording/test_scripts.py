@@ -183,8 +183,9 @@ def test_one_whose_text_misleads_is_recorded_alone_and_refused_in_a_pipeline(clu
 
 
 def test_a_function_with_replies_in_resp3(client):
-    client.call("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function(keys) redis.setresp(3) "
-                "redis.call('HSET', 'b', 'f', 1) return redis.call('HGETALL', 'b').map.f end)")
+    client.call("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function(keys) "
+                "redis.setresp(3) redis.call('HSET', 'b', 'f', 1) "
+                "return redis.call('HGETALL', 'b').map.f end)")
     assert client.call("FCALL", "f", 1, "a") == client.call("FCALL", "f", 0) == b"1"
 
 

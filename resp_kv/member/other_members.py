@@ -137,6 +137,11 @@ class OtherMembers(OtherNodes):
     def is_cluster_client(self, client: Any) -> bool:
         return self.consistency_of(client) is not None and bool(self.router.scans.is_cluster_client(client))
 
+    def may_span_slots(self, client: Any) -> bool:
+        return self.consistency_of(client) is not None and bool(
+            self.router.coordinator.roster.plans
+            and self.router.recorder.serves(self.router.job_of(client, None, None)))
+
     def sees_only_this_node(self, client: Any) -> bool:
         return self.local_member.node.cluster is None or bool(self.router.scans.gets_share(client))
 

@@ -135,6 +135,11 @@ class OtherNodes:
         """Return whether it is known to route by the map of slots, and so to ask each master itself."""
         return False
 
+    def may_span_slots(self, client: Any) -> bool:
+        """Return whether it is a connection whose scripts and commands may use several slots of a spread
+        database."""
+        return False
+
     def sees_only_this_node(self, client: Any) -> bool:
         """Return whether its commands about keys and clients in general leave the other nodes out."""
         return True

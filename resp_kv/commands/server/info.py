@@ -1,6 +1,7 @@
 """INFO: which sections, in which order. What stands in them is in info_sections.py."""
 
 from cluster.placement.databases import is_whole
+from resp_kv.commands.cluster.map_ports import is_tool
 from resp_kv.commands.other_nodes import is_on_cluster_port
 from resp_kv.commands.read_port import info_fields, is_on_read_port
 from resp_kv.commands.server import info_sections
@@ -46,7 +47,7 @@ def info(client, args):
             break
         yield COUNT_POLL_MS
     return Verbatim("\r\n".join(
-        section_text(name, client) for name in SECTIONS if name in wanted))
+        section_text(name, client, is_bare=len(args) == 1) for name in SECTIONS if name in wanted))
 
 
 def wanted_sections(words):
@@ -57,7 +58,7 @@ def wanted_sections(words):
     return wanted
 
 
-def section_text(name, client):
+def section_text(name, client, *, is_bare):
     title = TITLES.get(name, name.capitalize())
     reserved = RESERVED_IN.get(name, RESERVED)
     is_share = name == "keyspace" and is_on_cluster_port(client)
@@ -68,16 +69,23 @@ def section_text(name, client):
         fields = (dict(fields) | {"maxmemory_policy": client.node.config.get("eviction-policy")}).items()
     if name == "replication" and is_on_read_port(client):
         fields = [*info_fields(client), *[field for field in fields if field[0] != "role"]]
-    if name in ("server", "cluster") and sees_one_redis(client):
+    if name in ("server", "cluster") and sees_one_redis(client, may_want_map=is_bare and name == "cluster"):
         fields = [(field, OF_ONE_REDIS.get(field, value)) for field, value in fields]
     lines = "".join(f"{field}:{value_text(value, reserved)}\r\n" for field, value in fields)
     return f"# {title}\r\n{lines}"
 
 
-def sees_one_redis(client):
-    """Return whether INFO tells this client of no cluster. Libraries choose a cluster client by that, and
-    such a client refuses every database but 0."""
-    return client.db != 0 and is_whole(client.keyspace.database) and not is_on_cluster_port(client)
+def sees_one_redis(client, *, may_want_map):
+    """Return whether INFO tells this client of no cluster. Libraries choose a cluster client by that, which
+    refuses keys of several slots, and every database but 0.
+
+    `redis-cli --cluster` and the cluster client of redis-py 4 begin in database 0 at any port, and give up
+    unless an INFO without arguments has cluster_enabled:1. Whoever asks in that way `may_want_map`."""
+    if is_on_cluster_port(client):
+        return False
+    if client.db != 0 and is_whole(client.keyspace.database):
+        return True
+    return not (may_want_map or is_tool(client)) and client.node.others.may_span_slots(client)
 
 
 def value_text(value, reserved):

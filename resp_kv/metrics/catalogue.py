@@ -147,7 +147,9 @@ GROUPS = {
     ),
     "Cluster transactions across slots": (
         counter("cross_slot_transactions", "Transactions across slots that clients have sent to this node."),
-        counter("cross_slot_attempts", "Attempts to commit them. One may serve several transactions."),
+        counter("cross_slot_recordings", "Those that were recorded: scripts, and commands such as RENAME."),
+        counter("cross_slot_trials", "Rounds in which leaders tried recorded calls. Recordings share them."),
+        counter("cross_slot_attempts", "Attempts to commit transactions. One may serve several."),
         counter("cross_slot_aborted_attempts", "Attempts that had no effect, mostly because of contention."),
         counter("cross_slot_resolved_attempts", "Abandoned attempts that this node has helped to end."),
         gauge("cross_slot_queued_transactions", "Transactions that wait at this node for their turn."),

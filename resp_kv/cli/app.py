@@ -252,7 +252,7 @@ def local(
     standalone: Annotated[
         bool | None,
         typer.Option("--standalone/--no-standalone", show_default=False,
-                     help="Act as one Redis server: any command on any keys, in database 0 too.")
+                     help="Make all databases whole, and tell no client of the cluster.")
     ] = None,
     sentinel: Annotated[
         bool | None,

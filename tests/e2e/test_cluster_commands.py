@@ -10,10 +10,12 @@ import pytest
 from typer.testing import CliRunner
 
 from resp_kv.cli.app import app
+from resp_kv.cli.running import slots
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import Link
 
 NODES = range(3)
+COPYING = [[b"MULTI"], [b"SET", b"a", b"1"], [b"COPY", b"a", b"b"], [b"EXEC"]]
 
 
 def link_to(cluster, number):
@@ -23,21 +25,42 @@ def link_to(cluster, number):
 # -- transactions ---------------------------------------------------------------------------------
 
 @pytest.mark.parametrize("here", NODES)
-def test_a_command_over_several_slots_refuses_its_whole_transaction(cluster, here):
-    one = link_to(cluster, here)
-    replies = one.ask_all([[b"MULTI"], [b"SET", b"a", b"1"], [b"COPY", b"a", b"b"], [b"EXEC"]])
-    assert replies[-1].startswith(b"-CROSSSLOT ")
+def test_a_transaction_takes_a_command_over_several_slots(cluster, here):
+    replies = link_to(cluster, here).ask_all(COPYING)
+    assert replies[-1] == b"*2\r\n+OK\r\n:1\r\n"
+    assert cluster[here - 1].client().mget("a", "b") == [b"1", b"1"]
+
+
+def test_below_quorum_such_a_command_refuses_its_whole_transaction(cluster):
+    one = link_to(cluster, 1)
+    one.ask(b"KV.CONSISTENCY", b"WRITE", b"ONE")
+    assert one.ask_all(COPYING)[-1].startswith(b"-CROSSSLOT ")
     assert one.ask(b"EXISTS", b"a", b"b") == b":0\r\n"
     assert one.ask(b"EXEC") == b"-ERR EXEC without MULTI\r\n"
 
 
-def test_the_error_and_the_doctor_name_a_whole_database_first(cluster):
-    error = link_to(cluster, 1).ask(b"RENAME", b"a", b"b").decode()
+def recommended(cluster, word):
     printed = CliRunner().invoke(app, ["doctor", "--json", "--at", f"127.0.0.1:{cluster[0].port}"]).stdout
-    (advice,) = [line for line in json.loads(printed)["recommendations"] if "CROSSSLOT" in line]
+    return [line for line in json.loads(printed)["recommendations"] if word in line]
+
+
+def test_the_error_and_the_doctor_name_the_level_first(cluster):
+    one = link_to(cluster, 1)
+    one.ask(b"KV.CONSISTENCY", b"WRITE", b"ONE")
+    error = one.ask(b"RENAME", b"a", b"b").decode()
+    [advice] = recommended(cluster, "CROSSSLOT")
     assert f":{cluster[1].port}" in advice
     for text in error, advice:
-        assert text.index("PORT/1,") < text.index("{tag}") < text.index("cluster-standalone yes")
+        assert text.index("QUORUM") < text.index("{tag}")
+
+
+def test_the_doctor_advises_a_hash_tag_for_many_recordings(cluster, monkeypatch):
+    assert cluster[2].client().msetnx({"a": 1, "b": 2})
+    assert not recommended(cluster, "hash tag")
+    monkeypatch.setattr(slots, "RECORDINGS_MIN", 1)
+    monkeypatch.setattr(slots, "RECORDINGS_PER_S_MIN", 0)
+    [advice] = recommended(cluster, "hash tag")
+    assert f":{cluster[2].port}" in advice
 
 
 @pytest.mark.parametrize("here", NODES)

@@ -141,8 +141,7 @@ def test_start(guide, local):
         assert f"! {local.address(3)} is down" in guide.run("status")
     assert eventually(lambda: accepted(lambda: local.client(3).get("greeting"))) == b"still here"
     assert guide.run("-n 1") == guide.run("{user:1}") == "1\n"
-    with pytest.raises(redis.ResponseError, match="same slot"):
-        local.client(1).msetnx({"name": "ann", "town": "bern"})
+    assert local.client(1).msetnx({"first name": "ann", "home town": "bern"})
 
 
 def test_clients(guide, local):

@@ -7,6 +7,7 @@ import subprocess
 import pytest
 import redis
 
+from resp_kv.config.addresses import TOOL_NAME
 from tests.e2e.cluster import accepted
 from tests.e2e.local_cluster import END_S, LocalCluster, until
 from tests.e2e.server import eventually
@@ -24,9 +25,10 @@ def values(cluster, number, keys):
     return [cluster.client(number).get(key) for key in keys]
 
 
-def test_the_greeting_names_a_whole_database_first(cluster):
-    greeting, url = cluster.runs[0].before, f"redis://{cluster.address(1)}/1"
-    assert greeting.index(url) < greeting.index("{tag}") < greeting.index("--standalone")
+def test_the_greeting_names_a_url_at_which_any_keys_work(cluster):
+    greeting = cluster.runs[0].before
+    [url] = re.findall(r"redis://\S+", greeting)
+    assert url == f"redis://{cluster.address(1)}" and "CROSSSLOT" not in greeting
     with redis.Redis.from_url(url) as client:
         assert client.msetnx({"a": 1, "b": 2})
 
@@ -34,12 +36,12 @@ def test_the_greeting_names_a_whole_database_first(cluster):
 @pytest.mark.parametrize(("setting", "named"), [
     ("cluster-whole-databases 5-7", ["5"]), ("databases 1", []),
     ("user default on nopass ~* +@all -select", [])])
-def test_the_greeting_and_the_error_name_only_a_database_that_works(tmp_path, setting, named):
-    with LocalCluster(tmp_path / "cluster", "--nodes", "1", "--set", setting, nodes=1) as cluster:
-        with pytest.raises(redis.ResponseError) as refused:
-            cluster.client(1).rename("a", "b")
-        for text in cluster.runs[0].before, str(refused.value):
-            assert re.findall(r"redis://\S+/(\d+)", text) == named and "{tag}" in text
+def test_the_error_names_only_a_database_that_works(tmp_path, setting, named):
+    settings = "--set", setting, "--set", "cluster-version 5"
+    with (LocalCluster(tmp_path / "cluster", "--nodes", "1", *settings, nodes=1) as cluster,
+          pytest.raises(redis.ResponseError, match="{tag}") as refused):
+        cluster.client(1).rename("a", "b")
+    assert re.findall(r"redis://\S+/(\d+)", str(refused.value)) == named
 
 
 def test_all_agree_about_the_slots(cluster):
@@ -55,19 +57,39 @@ def url_of(cluster, database):
 
 
 def described(client):
-    info = client.info()
-    assert client.info("cluster")["cluster_enabled"] == info["cluster_enabled"]
-    return info["redis_mode"], info["cluster_enabled"]
+    """Return the mode, and `cluster_enabled` in INFO cluster and in an INFO without arguments."""
+    bare, named = client.info(), client.info("cluster")["cluster_enabled"]
+    assert client.info("server")["redis_mode"] == bare["redis_mode"]
+    assert client.info("all")["cluster_enabled"] == named
+    return bare["redis_mode"], named, bare["cluster_enabled"]
 
 
-def test_info_follows_the_selected_database(cluster):
+def test_info_reports_no_cluster_in_a_whole_database(cluster):
     """Libraries choose their client by `cluster_enabled`, and a cluster client takes only database 0."""
-    client = redis.from_url(url_of(cluster, 1), single_connection_client=True)
-    assert described(client) == ("standalone", 0)
+    client = redis.from_url(url_of(cluster, 1))
+    assert described(client) == ("standalone", 0, 0)
     assert b"cluster_enabled:0" in client.eval("return redis.call('INFO', 'cluster')", 1, "key")
     assert client.pipeline().set("key", 1).info("cluster").execute()[1]["cluster_enabled"] == 0
-    client.select(0)
-    assert described(client) == ("cluster", 1)
+
+
+def test_database_0_reports_a_cluster_only_to_programs_that_need_one(cluster, redis_cli):
+    """LangChain turns to a cluster client if INFO cluster tells of one. `redis-cli --cluster` and the cluster
+    client of redis-py 4 send INFO without arguments."""
+    url = url_of(cluster, 0)
+    assert described(redis.from_url(url)) == ("standalone", 0, 1)
+    checked = subprocess.run([redis_cli, "--cluster", "check", cluster.address(1)], capture_output=True)
+    assert checked.returncode == 0 and b"All 16384 slots covered" in checked.stdout
+    with redis.RedisCluster.from_url(url) as client:
+        assert client.set("mapped", 1) and len(client.get_primaries()) == 3
+    assert described(redis.from_url(url, client_name=TOOL_NAME)) == ("cluster", 1, 1)
+
+
+def test_a_client_whose_keys_cannot_span_slots_is_told_of_the_cluster(cluster):
+    client = redis.from_url(url_of(cluster, 0), single_connection_client=True)
+    client.execute_command("KV.CONSISTENCY", "WRITE", "ONE")
+    assert described(client) == ("cluster", 1, 1)
+    with pytest.raises(redis.ResponseError, match="same slot"):
+        client.rename("a", "b")
 
 
 def test_cluster_still_answers_and_no_field_is_lost(cluster):
@@ -82,7 +104,8 @@ def test_cluster_still_answers_and_no_field_is_lost(cluster):
 
 def test_the_port_of_cluster_clients_reports_a_cluster_in_every_database(cluster):
     port = redis.from_url(url_of(cluster, 0)).config_get("cluster-client-port")["cluster-client-port"]
-    assert described(redis.Redis("127.0.0.1", int(port), db=1)) == ("cluster", 1)
+    for database in 0, 1:
+        assert described(redis.Redis("127.0.0.1", int(port), db=database)) == ("cluster", 1, 1)
 
 
 def test_import_copies_between_a_whole_and_a_spread_database(cluster):

@@ -20,8 +20,6 @@ from functools import partial
 from pathlib import Path
 
 from cluster.members.founding import PREPARING
-from cluster.placement.databases import COUNT as DATABASE_COUNT
-from resp_kv.advice import cross_slot_remedies
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.local import layout as local_layout
 from resp_kv.cli.local.node import ADDRESS, NodeProcess
@@ -59,7 +57,7 @@ def local(folder: Path, wish: local_layout.Wish, wait_s: float, as_json=False) -
             if not _wait_until_ready(nodes, signals, wait_s):
                 return 0
         (_print_json if as_json else _print_table)(nodes, missing)
-        _say_databases(nodes[0], folder, say)
+        say(f"for any Redis client: redis://{ADDRESS}:{nodes[0].place.port}")
         _say_sentinels(nodes, layout, say)
         _say_console(nodes, say)
         if not missing:
@@ -202,16 +200,6 @@ def _say_lacking_ports(node, layout, say):
             got = f"{name} {port}" if port else f"no {name}"
             say(f"node {node.number} gets {got}, since {usual} is in use; choose another first one with "
                 f"--set '{name} PORT'")
-
-
-def _say_databases(node, folder, say):
-    """Tell an application made for one Redis where to connect, unless database 0 suits it."""
-    spread = local_layout.spread_databases(folder)
-    if 0 in spread:
-        usable = (database for database in range(DATABASE_COUNT)
-                  if database not in spread and node.can_select(database))
-        say("database 0 is spread over the nodes, so an application made for one Redis may get CROSSSLOT "
-            f"there. {cross_slot_remedies(next(usable, None), f'{ADDRESS}:{node.place.port}')}")
 
 
 def _say_sentinels(nodes, layout, say):

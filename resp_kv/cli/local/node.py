@@ -189,14 +189,6 @@ class NodeProcess:
 
     # -- asking it ----------------------------------------------------------------------------
 
-    def can_select(self, database: int) -> bool:
-        """Return whether the node has this database, and lets the default user select it."""
-        try:
-            with connect(self.place.port, self.layout.value_of("requirepass")) as node:
-                return node.ask("SELECT", database) == "OK"
-        except Failure:
-            return False
-
     def lacks(self) -> str | None:
         """What keeps it from being ready, or None. Raises Failure if its release is too old."""
         try:

@@ -10,18 +10,18 @@ import time
 from pathlib import Path
 
 from cluster.shipping.shipping import slowing_rate
-from resp_kv.advice import about_old_dump, cross_slot_remedies
+from resp_kv.advice import about_old_dump
 from resp_kv.cli.asking import Connection, sentence_in
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import say
-from resp_kv.cli.running import access, syncs
+from resp_kv.cli.running import access, slots, syncs
 from resp_kv.cli.running.advice import NO_NODE
 from resp_kv.cli.running.conditions import for_spread_databases
 from resp_kv.cli.running.damage import advice_about_damage
 from resp_kv.cli.running.equivalence import meaning_of_setting
 from resp_kv.cli.running.layouts import for_layout
 from resp_kv.cli.running.mixed_use import of_mixed_use
-from resp_kv.cli.running.one_redis import SETTINGS, of_whole_databases, whole_databases
+from resp_kv.cli.running.one_redis import SETTINGS, of_whole_databases
 from resp_kv.cli.running.placement import for_one_machine, for_partitions, of_placement
 from resp_kv.cli.running.slow_commands import by_cause, lines_about_slow_commands, slow_commands_of
 from resp_kv.cli.running.status import ASK_S, ATTENTION, look, verdict
@@ -63,7 +63,8 @@ def doctor(at, password, as_json):
         findings += exposed
         recommendations += advised
         findings += of_seeds(nodes, sight.members)
-        recommendations += for_keys_across_slots(nodes, sight.adviser)
+        recommendations += slots.for_refusals(nodes, sight.told, sight.adviser)
+        recommendations += slots.for_recordings(sight.told)
         recommendations += for_transfers(nodes)
         recommendations += syncs.for_slow_disks(sync_times)
         recommendations += syncs.for_weak_policies(nodes)
@@ -183,14 +184,6 @@ def of_seeds(nodes, members):
             if members.get(seed.replace("[", "").replace("]", "")):
                 yield (f"{node['address']} has the client port {seed} in its cluster-seeds: name the bus "
                        f"port, by default the client port plus {addresses.BUS_PORT_OFFSET}")
-
-
-def for_keys_across_slots(nodes, adviser):
-    refusing = [node["address"] for node in nodes
-                if node["has_crossed_slots"] and node["settings"].get("cluster-standalone") == "no"]
-    if refusing and adviser.topology:
-        remedies = cross_slot_remedies(min(whole_databases(adviser), default=None))
-        yield f"check the clients of {', '.join(refusing)}, which have got CROSSSLOT. {remedies}"
 
 
 def for_transfers(nodes):

@@ -67,9 +67,10 @@ def of_standalone(databases: Sequence[Mapping[str, Any]], adviser: Adviser) -> I
     spread = [row["database"] for row in databases if row["whole"] == "no"]
     if spread:
         yield ("this cluster has cluster-standalone yes, but was founded with database "
-               f"{shown_databases(spread)} spread over the nodes, so scripts and commands such as RENAME "
-               "get CROSSSLOT there. If no application needs them, set cluster-standalone no. Otherwise "
-               "start a new standalone cluster with empty directories, and copy the data: resp-kv import "
+               f"{shown_databases(spread)} spread over the nodes, and that cannot become whole. Keys of "
+               "several slots cost more there, and get CROSSSLOT below QUORUM or before cluster version 6. "
+               "If that suits the applications, set cluster-standalone no. Otherwise start a new standalone "
+               "cluster with empty directories, and copy the data: resp-kv import "
                f"redis://{adviser.at} --to redis://NEW:PORT")
 
 

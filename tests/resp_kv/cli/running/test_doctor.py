@@ -3,11 +3,13 @@
 import pytest
 
 from resp_kv.cli.running.access import of_access
+from resp_kv.cli.running.advice import NO_NODE
 from resp_kv.cli.running.doctor import (
     SAME_EVERYWHERE,
     of_nodes,
     of_this_machine,
 )
+from resp_kv.cli.running.slots import for_recordings, for_refusals
 from resp_kv.users.meaning import meaning_of_user
 
 SWAPS = "Filename Type Size Used Priority\n"
@@ -84,3 +86,28 @@ def test_who_gets_in(is_open, is_remote, settings, words):
 ])
 def test_the_order_of_rules_counts_where_it_changes_the_rights(one, other, are_equal):
     assert (meaning_of_user(one) == meaning_of_user(other)) == are_equal
+
+
+def advice_about_tags(*counts, uptime_s):
+    """A count of None stands for an older release."""
+    return list(for_recordings({
+        f"node:{number}": {"uptime_in_seconds": str(uptime_s)}
+        | ({} if count is None else {"cross_slot_recordings": str(count)})
+        for number, count in enumerate(counts)}))
+
+
+def test_a_hash_tag_is_advised_only_where_it_would_save_much():
+    [advice] = advice_about_tags(600, 0, 600, None, uptime_s=100)
+    assert "the clients of node:0, node:2 send 12 scripts" in advice and "hash tag" in advice
+    assert not advice_about_tags(600, 300, uptime_s=0)
+    assert not advice_about_tags(100_000, uptime_s=86_400)
+
+
+@pytest.mark.parametrize(("version", "remedy"), [("5", "cluster upgrade"), ("6", "QUORUM")])
+def test_the_remedy_for_crossslot_depends_on_the_cluster_version(version, remedy):
+    nodes = [node(f"node:{number}", cluster_standalone="no") | {"has_crossed_slots": number == 1}
+             for number in range(2)]
+    infos = {"node:0": {"cluster_version": version}}
+    [advice] = for_refusals(nodes, infos, NO_NODE)
+    assert "the clients of node:1," in advice and remedy in advice
+    assert not list(for_refusals(nodes[:1], infos, NO_NODE))

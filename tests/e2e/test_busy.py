@@ -23,6 +23,8 @@ WORK = b"""redis.log(redis.LOG_WARNING, 'begun ' .. KEYS[1] .. '.')
 local x = 0 for i = 1, tonumber(ARGV[1]) do x = x + i % 7 end return redis.call('INCR', KEYS[1])"""
 ENDLESS = b"""redis.call('SET', KEYS[1], 'dropped') redis.log(redis.LOG_WARNING, 'begun ' .. KEYS[1] .. '.')
 while true do end"""
+ENDLESS_ACROSS = b"""redis.call('SET', KEYS[1], 'dropped') redis.call('INCR', KEYS[2])
+if redis.call('GET', ARGV[1]) then while true do end end"""
 LIBRARY = b"#!lua name=busy\nredis.register_function('endless', function(KEYS) %b end)" % ENDLESS
 TROUBLE = re.compile(
     r"member .*: (?:suspect|down|no connection).*|too few replicas.*|the master of .*|Traceback")
@@ -130,6 +132,22 @@ def test_a_kill_waits_for_the_threshold_and_ends_a_function(cluster):
     assert third.link().ask(b"FUNCTION", b"KILL") == b"+OK\r\n"
     assert b"killed by user" in script.reply() and not third.client(db=WHOLE).exists(key)
     assert asking.value(b"FUNCTION", b"STATS")[1] is None
+
+
+@pytest.mark.parametrize("killer", [0, 1], ids=["at its node", "at another node"])
+def test_a_kill_ends_a_script_across_slots_with_nothing_written(cluster, killer):
+    """It loops only once it has got a true reply."""
+    use_threshold(cluster, 100)
+    client, script, asking = cluster[2].client(), cluster[0].link(), cluster[killer].link()
+    client.delete("new")
+    client.mset({"counter": 7, "switch": "on"})
+    script.socket.sendall(encoded([b"EVAL", ENDLESS_ACROSS, b"2", b"new", b"counter", b"switch"]))
+    eventually(lambda: asking.ask(b"SCRIPT", b"KILL") == b"+OK\r\n")
+    assert b"killed by user" in script.reply()
+    assert client.mget("new", "counter") == [None, b"7"]
+    client.delete("switch")
+    assert script.ask(b"EVAL", ENDLESS_ACROSS, b"2", b"new", b"counter", b"switch") == b"$-1\r\n"
+    assert client.mget("new", "counter") == [b"dropped", b"8"]
 
 
 def test_only_the_scripts_whole_database_is_refused(cluster):

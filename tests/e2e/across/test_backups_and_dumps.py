@@ -1,4 +1,4 @@
-"""While transactions move money between partitions, every dump and every restore has the same sum."""
+"""While transactions or scripts move money between partitions, every dump and restore has the same sum."""
 
 import contextlib
 import itertools
@@ -32,6 +32,13 @@ FIELDS = 100
 DEADLINE_MS = 4_000_000_000_000
 LOG_SLOTS = b"\x40\x06"
 SEEDS = itertools.count()                  # no two clients draw the same receipts
+TRANSFER = """
+redis.call('GET', 'missing:' .. ARGV[1])
+redis.call('DECRBY', KEYS[1], ARGV[1])
+redis.call('HINCRBY', KEYS[2], ARGV[2], ARGV[1])
+local number = KEYS[2] .. ':' .. redis.call('HINCRBY', KEYS[2], 'count', 1)
+redis.call('SET', 'missing:' .. number, ARGV[1])
+redis.call('RENAME', 'missing:' .. number, 'receipt:' .. number)"""
 
 
 def transfer(client, chance):
@@ -43,8 +50,14 @@ def transfer(client, chance):
         pipe.set(f"receipt:{chance.random()}", amount).get(f"missing:{amount}").execute()
 
 
+def transfer_by_script(client, chance):
+    """The name of its receipt depends on a reply."""
+    client.eval(TRANSFER, 2, chance.choice(ACCOUNTS), chance.choice(BANKS), chance.randrange(1, 1000),
+                chance.randrange(FIELDS))
+
+
 @contextlib.contextmanager
-def transferring(cluster):
+def transferring(cluster, transfer=transfer):
     """Give a function that waits for more transfers, and returns how many were acknowledged."""
     def wait_for_more(count=20):
         wanted = sum(done.values()) + count
@@ -167,10 +180,11 @@ def test_dumps(cluster, node, tmp_path, count):
 
 
 @pytest.mark.parametrize("is_thorough", [False, pytest.param(True, marks=pytest.mark.long)])
-def test_restores(cluster, node, tmp_path, monkeypatch, is_thorough):
+@pytest.mark.parametrize("way", [transfer, transfer_by_script], ids=["transactions", "scripts"])
+def test_restores(cluster, node, tmp_path, monkeypatch, way, is_thorough):
     """The last backup lacks a node that has died among its transactions."""
     backups = tmp_path / "backups"
-    with transferring(cluster) as wait_for_more:
+    with transferring(cluster, way) as wait_for_more:
         first = wait_for_more()
         name = run("backup", backups, *at(cluster)).partition(":")[0]
         wait_for_more()

@@ -1,12 +1,11 @@
 """Advice that error replies, the log and the tools give in the same words.
 
-A spread database refuses keys of several slots at a low level, before an upgrade, and to cluster clients. The
-remedies come in the order of their cost. The level and the version are settings, a whole database takes a
-change of the URL, hash tags take a change of the application, and the standalone mode takes a new cluster.
+A spread database refuses keys of several slots at a low level or before an upgrade, and the error says which.
+For a client that must stay so, the remedies come in the order of their cost. A whole database takes a change
+of the URL, hash tags take a change of the application, and the standalone mode takes a new cluster.
 """
 
 CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot"
-ANY_KEYS = "Any keys of one database work together at write level QUORUM, from cluster version 6"
 STANDALONE = "start a new cluster with cluster-standalone yes (resp-kv local --standalone)"
 WITHOUT_MULTI = "Commands that need not be atomic work without MULTI: pipeline(transaction=False) in redis-py"
 LARGE_TRANSACTION = ("commands that need not be atomic work without MULTI, as with redis-py's "
@@ -17,9 +16,9 @@ HASH_TAG = "keys with one hash tag, such as {name}:a and {name}:b, are used toge
 def cross_slot_remedies(whole_database: int | None) -> str:
     """Return one line of advice. `whole_database` is one that the client can select, or None."""
     if whole_database is None:
-        return f"{ANY_KEYS}. Otherwise give the keys one {{tag}}, or {STANDALONE}"
-    return (f"{ANY_KEYS}. Otherwise use a whole database, such as redis://HOST:PORT/{whole_database}, or "
-            f"give the keys one {{tag}}, or {STANDALONE}")
+        return f"Give the keys one {{tag}}, or {STANDALONE}"
+    return (f"Use a whole database, such as redis://HOST:PORT/{whole_database}, where any keys work "
+            f"together. Or give the keys one {{tag}}. If the client cannot choose a database, {STANDALONE}")
 
 
 def about_old_dump(path: str) -> str:

@@ -30,7 +30,7 @@ def test_the_greeting_names_a_url_at_which_any_keys_work(cluster):
     [url] = re.findall(r"redis://\S+", greeting)
     assert url == f"redis://{cluster.address(1)}" and "CROSSSLOT" not in greeting
     with redis.Redis.from_url(url) as client:
-        assert client.msetnx({"a": 1, "b": 2})
+        assert client.msetnx({"a": 1, "b": 2}) and client.delete("a", "b") == 2
 
 
 @pytest.mark.parametrize(("setting", "named"), [
@@ -80,7 +80,7 @@ def test_database_0_reports_a_cluster_only_to_programs_that_need_one(cluster, re
     checked = subprocess.run([redis_cli, "--cluster", "check", cluster.address(1)], capture_output=True)
     assert checked.returncode == 0 and b"All 16384 slots covered" in checked.stdout
     with redis.RedisCluster.from_url(url) as client:
-        assert client.set("mapped", 1) and len(client.get_primaries()) == 3
+        assert client.get("a") is None and len(client.get_primaries()) == 3
     assert described(redis.from_url(url, client_name=TOOL_NAME)) == ("cluster", 1, 1)
 
 

@@ -64,6 +64,7 @@ class Part:
     shares: list[Share]
     partitions: list[int]
     time_ms: int
+    changes_ms: int
     since_hlc: int
 
 def new_part(partition: int, shares: list[Share]) -> Part: ...

@@ -124,7 +124,8 @@ class Scheduler:
                 else:
                     transaction.answer(None, NO_TURN)
                 continue
-            if self.pauses and transaction.holds_keys and self.is_paused():
+            if self.pauses and self.is_paused() and not may_pass_pause(transaction, awaited):
+                awaited.update(transaction.divided.keys if transaction.group_class else ())
                 self.renew(transaction)
                 self.waiting.append(transaction)
                 continue
@@ -252,6 +253,12 @@ class Scheduler:
 
 def arrival_of(transaction: Transaction) -> int:
     return transaction.arrival
+
+
+def may_pass_pause(transaction: Transaction, awaited: set[bytes]) -> bool:
+    """A recording that only reads may follow a paused one of its connection."""
+    return not transaction.holds_keys and (
+        transaction.group_class is None or awaited.isdisjoint(transaction.divided.keys))
 
 
 def kind_of(transaction: Transaction) -> object:

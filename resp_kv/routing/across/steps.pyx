@@ -35,7 +35,7 @@ from cluster.atomic.view cimport View
 from cluster.placement.keys cimport PREFIX_BYTES
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.fields cimport Input
-from cluster.versions.hlc cimport LOGICAL_BITS
+from cluster.versions.hlc cimport LOGICAL_BITS, Clock
 from cluster.versions.row cimport Row
 from cluster.versions.version cimport Version
 from libc.stdint cimport uint8_t, uint64_t
@@ -47,7 +47,7 @@ from resp_kv.routing.across.parts cimport (
     HOLD_FIRST, INSPECT, LIMITS, MUST_WAIT, NAMES, NEEDS_KEYS, NO_PART, OVERWRITTEN, PIN, READ, REPEATED,
     REPLIES, REREAD, SUPERSEDED, TIMES, TRY, UNKNOWN, UNPIN, VALIDATE, VERSIONS, WATCH, YIELDS, Part, Share,
     Verdict, encoded_part, new_part, new_share, part_key, take_part)
-from resp_kv.routing.across.trials cimport is_later, try_recorded, with_outcomes
+from resp_kv.routing.across.trials cimport copy_of, is_later, try_recorded, with_outcomes
 
 from cluster.atomic.mark_waits import RESERVED
 from cluster.atomic.seen_writes import check_can_log
@@ -176,8 +176,7 @@ cdef class Run:
         self.replies_at = self.context.reply.size
         answer.time_ms, answer.compares_reads = self.view.clock.now_ms, request.compares_reads
         if self.step == READ or self.step == TRY or request.compares_reads:
-            answer.since_hlc = max(self.view.coordinator.replica.verified[request.partition],
-                                   answer.time_ms - <uint64_t>CLOCK_ERROR_MS << LOGICAL_BITS)
+            answer.since_hlc = self.since_hlc(request.partition, answer.time_ms)
         for share in request.shares:
             seen = new_share(share.key, share.db)
             answer.shares.append(seen)
@@ -204,6 +203,11 @@ cdef class Run:
                 if not request.pins:       # otherwise the key is read again
                     note_expiry(answer, seen.deadline_ms)
         return answer
+
+    cdef uint64_t since_hlc(self, int partition, uint64_t now_ms) except? 0:
+        """Return from when on all writes are stamped that a read has not seen."""
+        return max(self.view.coordinator.replica.verified[partition],
+                   now_ms - <uint64_t>CLOCK_ERROR_MS << LOGICAL_BITS)
 
     cdef int add_weight(self, Part answer, Py_ssize_t weight) except -1:
         """Raise StoreError if the part alone has become too large for a transaction."""
@@ -256,17 +260,17 @@ cdef class Run:
         return 0
 
     cdef Part try_at_its_time(self, Part request):
-        """Look at the keys of recorded commands, and run those on trial. This node's stamps pass their time,
-        so that it has come when they are committed."""
-        cdef uint64_t time_hlc = request.time_ms << LOGICAL_BITS
-        cdef tuple present = (self.view.clock.now_ms, self.context.real.now_ms)
+        """Look at the keys of recorded commands, and run those on trial. Their time may be yet to come, so
+        they take their stamps from a clock of their own."""
+        cdef Clock clock = self.view.clock
+        cdef tuple present = (clock.now_ms, self.context.real.now_ms)
         cdef Part answer
         cdef Share share
         cdef Py_ssize_t at
-        if not self.view.clock.believes(time_hlc):
+        if not clock.believes(request.time_ms << LOGICAL_BITS):
             raise StoreError(CLOCKS_DIFFER)
-        self.view.clock.follow(time_hlc)
-        self.view.clock.now_ms = self.context.real.now_ms = request.time_ms
+        clock.now_ms = self.context.real.now_ms = request.time_ms
+        self.view.clock = copy_of(clock)
         try:
             answer = self.take_turn(request) if request.pins or self.step != TRY else self.look(request)
             for at, share in enumerate(request.shares if answer.verdict == DONE else ()):
@@ -275,8 +279,10 @@ cdef class Run:
                     note_expiry(answer, AT_ONCE)
                 self.add_weight(answer, weight_of_trial(self.view, share) if share.has_effects else 0)
         finally:
-            self.view.clock.now_ms, self.context.real.now_ms = present
+            self.view.clock = clock
+            clock.now_ms, self.context.real.now_ms = present
         answer.time_ms = max(present[0], request.time_ms)
+        answer.since_hlc = min(answer.since_hlc, self.since_hlc(request.partition, present[0]))
         return answer
 
     cdef int end_trials(self, list answers) except -1:
@@ -317,10 +323,11 @@ cdef class Run:
             self.view.clock.now_ms, self.context.real.now_ms = present
         return answer
 
-    cdef tuple put_clock_back(self, uint64_t time_ms):
-        """Let commands run at the time of their attempt. Return what the clock and the node have shown."""
+    cdef tuple put_clock_back(self, uint64_t time_ms, uint64_t past_ms=0):
+        """Let commands run at the time of their attempt, if that has come here or is known to be past. Return
+        what the clock and the node have shown."""
         cdef tuple present = (self.view.clock.now_ms, self.context.real.now_ms)
-        self.view.clock.now_ms = min(self.view.clock.now_ms, time_ms)
+        self.view.clock.now_ms = min(max(self.view.clock.now_ms, past_ms), time_ms)
         self.context.real.now_ms = self.view.clock.now_ms
         return present
 
@@ -494,7 +501,8 @@ cdef class Run:
         """The clock is put back to the time of the attempt. Stamps go on from the present."""
         cdef Share share, ended
         self.view.stamp()
-        cdef tuple present = self.put_clock_back(part.time_ms or held.time_ms)
+        cdef tuple present = self.put_clock_back(part.time_ms or held.time_ms,
+                                                 held.time_ms * (part.state == COMMITTED))
         try:
             for share in held.shares:
                 ended = new_share(share.key, share.db)

@@ -1,5 +1,5 @@
 from cluster.atomic.marking cimport VersionName
-from cluster.versions.hlc cimport LOGICAL_BITS
+from cluster.versions.hlc cimport LOGICAL_BITS, Clock
 from cluster.versions.state cimport State
 from libc.stdint cimport uint64_t
 from resp_kv.routing.across.parts cimport Header, Share
@@ -11,6 +11,11 @@ cdef class Finding:
     cdef bint has_written
     cdef readonly Py_ssize_t value_bytes   # 0 for a large value, unless its deadline was asked for
     cdef State state                       # before the trial; None if the value is large
+
+
+cdef inline Clock copy_of(Clock clock):
+    """Return a clock for writes that are dropped, whose stamps must not make keys expire early."""
+    return Clock(clock.now_ms, clock.last, clock.drift_ms_max, clock.agreed)
 
 
 cdef inline uint64_t stamped_ms(VersionName version) noexcept:

@@ -9,7 +9,8 @@ keeps those before that one, and the others come next. So a job is refused only 
 for replies that were true at one instant.
 
 All commands run at one time. It is never earlier than a write of their keys, and no key expires between it
-and the last hold. So scripts see the time go on in the order in which they take effect.
+and the last hold. So scripts see the time go on in the order in which they take effect. Where keys keep
+expiring, the group chooses a time *ahead*. It holds its keys before that, and checks them only afterwards.
 
 A group pins its keys once others have changed them, or if it is likely that they will.
 """
@@ -23,6 +24,7 @@ from cluster.quorum.failure import Failure
 from resp_kv.routing.across.attempt import Attempt
 from resp_kv.routing.across.division import of_shares
 from resp_kv.routing.across.parts import Header, Part, Share, Step, Verdict, new_part
+from resp_kv.routing.across.resolver import Pause
 from resp_kv.routing.across.rounds import Round
 from resp_kv.routing.across.transaction import Group, Steps, Transaction, as_refusal
 from resp_kv.routing.execute.job import Job
@@ -31,7 +33,8 @@ from resp_kv.routing.recording.runs import RecordedJob, record
 from resp_kv.routing.recording.scans import Scans
 from resp_kv.routing.recording.tape import Tape
 
-JOINED_ROUNDS_MAX = 12
+JOINED_ROUNDS_MAX = 12             # for which a job that is ready waits for later ones
+OUTDATED_TIMES_MAX = 2             # before one is chosen ahead
 NULL_ARRAYS = b"*-1\r\n", b"_\r\n"
 Outcome = Generator[Any, None, bool]
 
@@ -60,6 +63,9 @@ class Recording(Group):
         self.is_checked = False            # all trials are known to have been true at one instant
         self.scans = Scans(router)
         self.time_ms = self.rounds = 0
+        self.outdated_times = transactions[0].readings
+        self.answered_ms = 0               # the latest at which a leader has answered a trial
+        self.began_ms = 0                  # by the clock, when it had its turn
         self.tape = Tape(router, self.trials, 0)
         self.held: Attempt | None = None
 
@@ -78,10 +84,13 @@ class Recording(Group):
             partition = self.roster.plan_for(self.awaited_key).partition
             self.note_pins([new_part(partition, [share for share in self.parts[partition].shares
                                                  if share.key == self.awaited_key])])
+        self.began_ms = self.clock.now_ms
         self.move_time(0)
         if (yield from self.find_calls()):
             yield from self.commit() if self.needs_holds() else self.validate()
         self.release_pins(list(self.pinned))
+        for job in self.jobs:
+            job.took_ms = max(0, self.clock.now_ms - self.began_ms)
 
     def count_times(self) -> None:
         """The report of a job's run has them."""
@@ -90,13 +99,16 @@ class Recording(Group):
 
     def move_time(self, earliest_ms: int) -> None:
         """Each job gets a microsecond of its own, since scripts make names of it."""
-        self.time_ms = max(earliest_ms, self.clock.now_ms)
+        taken_ms = max(self.jobs[0].took_ms, self.clock.now_ms - self.began_ms, 1)
+        is_ahead = self.outdated_times >= OUTDATED_TIMES_MAX
+        self.time_ms = max(earliest_ms,
+                           self.clock.now_ms + is_ahead * min(2 * taken_ms, self.clock.drift_ms_max // 2))
         wall_ns = self.node.wall_ns() + 1_000_000 * (self.time_ms - self.clock.now_ms)
         for position, job in enumerate(self.jobs):
             job.use_time(wall_ns + 1000 * position)
 
     def record(self) -> None:
-        self.scans.wanted.clear()
+        self.scans.begin_run()
         self.tape = Tape(self.router, self.trials, self.time_ms)
         record(self.tape, self.jobs, self.scans, self.is_checked)
         if any(job.was_killed for job in self.jobs):
@@ -113,8 +125,11 @@ class Recording(Group):
                 requests = tape.requests(with_foreseen=True, with_known=True)
             if not (requests or self.scans.wanted or stopped):
                 return True
-            if self.rounds >= (ROUNDS_MAX if len(self.transactions) == 1 else JOINED_ROUNDS_MAX):
-                self.give_way()
+            if self.rounds >= JOINED_ROUNDS_MAX and tape.guesses and tape.first_guess_position:
+                self.stop_at(tape.first_guess_position, None)
+            elif self.rounds >= ROUNDS_MAX:
+                self.stop_at(0, TOO_MANY_ROUNDS)
+                return False
             elif not (requests or self.scans.wanted) and (stopped[0] or self.jobs[0].failure):
                 self.stop_at(stopped[0], self.jobs[0].failure)
             elif (failure := self.leave_out_refused(requests)) is not None:
@@ -126,15 +141,9 @@ class Recording(Group):
             self.record()
         return False
 
-    def give_way(self) -> None:
-        """The jobs have taken too many rounds."""
-        if len(self.transactions) == 1:
-            self.stop_at(0, TOO_MANY_ROUNDS)
-        else:
-            self.stop_at(max(1, min(self.tape.first_guess_position, len(self.transactions) - 1)), None)
-
     def stop_at(self, position: int, failure: Failure | None) -> None:
         """Keep the jobs before a position. If there are none, the first one ends with the failure."""
+        self.refused = {partition: one for partition, one in self.refused.items() if one.failure.is_transient}
         if position:
             self.transactions = self.transactions[:position]
         else:
@@ -182,9 +191,11 @@ class Recording(Group):
             self.refused.pop(partition, None)
             keys, time_ms = self.tape.take_trials(requests[partition], answer)
             changed += keys
+            self.answered_ms = max(self.answered_ms, answer.time_ms)
             earliest_ms = max(earliest_ms, time_ms)
         if earliest_ms > self.time_ms:
             self.move_time(earliest_ms)
+            self.outdated_times += 1
             self.tape.is_outdated = True
         return changed
 
@@ -207,7 +218,7 @@ class Recording(Group):
         requests = [new_part(partition, list(self.pinned.pop(partition).values()))
                     for partition in partitions]
         if requests:
-            self.new_round(Step.UNPIN, requests).start(lambda: None)
+            Round(self.router, Step.UNPIN, self.header, requests, self.levels).start(lambda: None)
 
     def release_pins_beside(self, parts: list[Part]) -> None:
         """The last steps of these parts end the pins in their partitions."""
@@ -231,7 +242,8 @@ class Recording(Group):
 
     def validate(self) -> Steps:
         """Each key has had its version since its trial, so all had theirs before this round."""
-        requests = self.tape.validations()
+        is_ahead = yield from wait_for_time(self.router, self.time_ms, self.answered_ms)
+        requests = self.tape.validations(heeds_expiry=not is_ahead)
         self.release_pins_beside(requests)
         yield (check := self.new_round(Step.VALIDATE, requests))
         if check.failures or check.objections:
@@ -291,15 +303,36 @@ class ConfirmedAttempt(Attempt):
         for part in self.parts.values():
             part.time_ms = time_ms
 
-    def confirm_replies(self) -> Generator[Round, None, bool]:
-        self.joined.time_ms = self.time_ms
-        yield from ()
-        return bool(self.confirm(list(self.parts.values())))
+    def compare_watched(self) -> Generator[Round, None, bool]:
+        """The trials have left their pins."""
+        are_unchanged = yield from super().compare_watched()
+        if not are_unchanged:
+            self.unpin(self.parts)
+        return are_unchanged
+
+    def confirm_replies(self) -> Generator[Any, None, bool]:
+        answered_ms, self.joined.time_ms = self.joined.time_ms, self.time_ms
+        if not self.confirm(list(self.parts.values())):
+            return False
+        if (yield from wait_for_time(self.router, self.time_ms, answered_ms)):
+            for part in self.parts.values():
+                part.changes_ms = 0
+        return True
 
     def outdated_keys(self) -> list[bytes]:
         """Return the keys of the partitions in which one has been written or has expired since the time."""
         return [share.key for partition in self.joined.expired_meanwhile()
                 for share in self.parts[partition].shares if share.key]
+
+
+def wait_for_time(router: Any, time_ms: int, answered_ms: int) -> Outcome:
+    """Wait for the time of some commands. Return whether it was ahead of all answers about their keys. It is
+    then their place in the order of all commands, and what expires later does not matter."""
+    clock = router.coordinator.clock
+    is_ahead = max(clock.now_ms + 1, answered_ms) <= time_ms
+    if is_ahead:
+        yield Pause(router.coordinator.env, time_ms - clock.now_ms + 1)
+    return bool(is_ahead)
 
 
 def commands_by_key(shares: list[Share]) -> dict[bytes, bytes]:

@@ -14,13 +14,16 @@ from collections.abc import Callable
 from typing import Any
 
 from cluster.errors import WrongType
+from cluster.placement.keys import KEY_BYTES_MAX
 from resp_kv.commands.keys.sorting import reads_other_keys
 from resp_kv.commands.routes import Route
 from resp_kv.commands.scattering import check_before_scattering
 from resp_kv.commands.streams.reading import ReadOptions
+from resp_kv.errors import CommandError
 from resp_kv.messages.observers import places_in
 from resp_kv.routing.across.division import gathered, words_by_key
 from resp_kv.routing.blocking.arguments import NOTHING, divided
+from resp_kv.routing.execute.command_keys import KEY_TOO_LONG
 from resp_kv.routing.recording.scratch import Scratch
 from resp_kv.routing.recording.tape import Tape
 from resp_kv.routing.recording.whole_values import run_on_copies, string_in, succeeded
@@ -130,6 +133,8 @@ WAYS: dict[str, Callable[[Pieces], bytes]] = {
 def run_in_pieces(tape: Tape, client: Any, row: Any, args: list[bytes]) -> bytes:
     """Record a command that names keys, and return its encoded reply. Raises its error, or StoreError."""
     places = set(places_in(client.db, row, args, len(client.node.keyspaces)))
+    if any(len(name) > KEY_BYTES_MAX for _, name in places):
+        raise CommandError(KEY_TOO_LONG)
     if len(places) == 1 and row.route != Route.TWO_DATABASES and not (
             row.route == Route.SORT and reads_other_keys(args)):
         return tape.call(client, client.db, places.pop()[1], args, client.resp, row=row)

@@ -8,6 +8,7 @@ class RecordedJob(Job):
     messages: list[Any]
     was_stopped: bool
     was_killed: bool
+    took_ms: int
     failure: Failure | None
     def __init__(self, job: Any, prefix: bytes) -> None: ...
     def use_time(self, wall_ns: int) -> None: ...

@@ -35,6 +35,7 @@ from resp_kv.routing.recording.pieces import run_in_pieces
 
 cdef enum:
     FIRST_GUESSES_MAX = 1000           # of a job's scripts; four times as many after each stop
+    SCAN_BYTES = 256                   # that a scan counts for
     LOOKS_MAX = 50                     # at the clock, each a millisecond or more after the last
 
 
@@ -55,6 +56,7 @@ cdef class RecordedJob(Job):
     cdef bint is_checked
     cdef readonly bint was_stopped, was_killed
     cdef readonly object failure
+    cdef public uint64_t took_ms           # its last group
 
     def __init__(self, Job job, bytes prefix):
         commands = job.commands()
@@ -121,6 +123,7 @@ cdef class RecordedJob(Job):
             reply = tape.call(client, db, args[1], args, resp, None, row)
         elif row.route == SCAN:
             reply = self.scans.call(tape, client, row, args)
+            tape.size += SCAN_BYTES
         elif row.name in PUBLISHING:
             tape.publish(row, args)
         elif row.route != MIGRATE and row.keys_of(args):
@@ -179,15 +182,16 @@ def record(Tape tape, list jobs, scans, bint is_checked):
     to have been true at one instant."""
     node = tape.router.node
     cdef Running running = node
-    cdef Clock clock = tape.scratch.clock
+    cdef Clock clock = tape.scratch.coordinator.clock
     cdef Shared shared = tape.router.shared
     cdef Lookups lookups = shared.lookups, cache_lookups = shared.cache_lookups
     cdef uint64_t clock_ms = clock.now_ms
-    cdef View blank = Scratch(tape.router)
+    cdef View blank
     cdef RecordedJob job
     node_ms, was_running = node.now_ms, running.is_running_job
     clock.now_ms, node.now_ms, running.is_running_job = tape.time_ms, tape.time_ms, True
     try:
+        blank = Scratch(tape.router)
         for job in jobs:
             job.record(tape, scans, blank, is_checked)
             tape.position += 1

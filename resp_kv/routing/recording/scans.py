@@ -21,6 +21,7 @@ from resp_kv.routing.scan.all_nodes import ClusterScan, CursorScan
 Question = tuple[int, tuple[bytes, ...]]       # database and words
 GUESSES = {b"keys": b"*0\r\n", b"scan": b"*2\r\n$1\r\n0\r\n*0\r\n", b"dbsize": b":0\r\n",
            b"randomkey": b"$-1\r\n"}
+PAGES_MAX = 1024
 
 
 class Scans:
@@ -30,16 +31,22 @@ class Scans:
         self.router = router
         self.answers: dict[Question, tuple[bytes | None, Any]] = {}    # a reply or an error
         self.wanted: dict[Question, Any] = {}                          # -> the client that asks
-        self.pages = 1                     # that a SCAN reads ahead; twice as many in each round
+        self.pages = 1                     # or random keys that are read ahead; twice as many in each round
+        self.draws = 0                     # of random keys, in the present run
         self.running = 0
 
     # -- for a run ----------------------------------------------------------------------------
+
+    def begin_run(self) -> None:
+        self.wanted.clear()
+        self.draws = 0
 
     def call(self, tape: Tape, client: Any, row: Any, args: list[bytes]) -> bytes:
         """Return the encoded reply of a command. Raises its error, or StoreError if a node has failed."""
         run = Scan(self, tape, client)
         value = (run.keys(args[1]) if row.name == "keys" else run.page(args) if row.name == "scan"
-                 else run.size() if row.name == "dbsize" else run.any_key())
+                 else run.size() if row.name == "dbsize" else run.any_key(self.draws))
+        self.draws += row.name == "randomkey"
         return encoded_reply(value, client.resp == 3)
 
     def answer(self, tape: Tape, client: Any, *words: bytes) -> bytes:
@@ -57,13 +64,16 @@ class Scans:
 
     def start(self, then: Callable[[], object]) -> None:
         wanted, self.wanted = self.wanted, {}
+        self.pages = min(2 * self.pages, PAGES_MAX)
+        draws = [(question, asker) for question, asker in wanted.items() if question[1][0] == b"randomkey"]
+        for (db, (name, number)), asker in draws[-1:]:
+            wanted.update({(db, (name, b"%d" % (int(number) + more))): asker for more in range(self.pages)})
         self.running = len(wanted)
-        self.pages *= 2
         for question, asker in wanted.items():
             self.ask(question, asker, self.pages, then)
 
     def ask(self, question: Question, asker: Any, pages: int, then: Callable[[], object]) -> None:
-        words = question[1]
+        words = question[1][:1] if question[1][0] == b"randomkey" else question[1]
         scan_class: Any = CursorScan if words[0] == b"scan" else ClusterScan
         scan_class(self.router.scans, asker, COMMANDS[words[0]], list(words), None,
                    partial(self.hear, question, asker, pages, then)).start()
@@ -122,8 +132,9 @@ class Scan:
         return max(0, int(self.answer(b"dbsize")[1:]) + sum(
             bool(self.type_of(name)) - self.was_live(track) for name, track in self.written().items()))
 
-    def any_key(self) -> bytes | None:
-        reply = self.answer(b"randomkey")
+    def any_key(self, number: int) -> bytes | None:
+        """Each call of a run has a number, and so an answer of its own."""
+        reply = self.answer(b"randomkey", b"%d" % number)
         if not reply.startswith(b"$-") and self.is_there(string_in(reply)):
             return string_in(reply)
         return next(iter(self.keys(b"*")), None) if self.written() else None

@@ -5,6 +5,7 @@ from cluster.storage.shared cimport Shared
 from cluster.versions.head cimport Head, items_in
 from cluster.versions.state cimport State, state_of_head, unwritten
 from resp_kv.resp.encoding cimport encoded_reply
+from resp_kv.routing.across.trials cimport copy_of
 from resp_kv.routing.execute.context cimport CommandContext
 
 from cluster.atomic import view as views
@@ -17,11 +18,11 @@ from resp_kv.errors import CommandError
 
 cdef class Scratch(View):
     """A key is missing until it is `reset`, unless `load(stored key)` gives its State. Every collection stays
-    in its head, whatever its size."""
+    in its head, whatever its size. Its clock stands at the time at which it was made."""
 
     def __init__(self, router, load=None):
         cdef Coordinator coordinator = router.coordinator
-        View.__init__(self, coordinator.clock, coordinator.roster.actor,
+        View.__init__(self, copy_of(coordinator.clock), coordinator.roster.actor,
                       (<Shared?>router.shared).pair_bytes_max, router.siblings_max)
         self.coordinator, self.node, self.load = coordinator, router.node, load
 

@@ -84,6 +84,7 @@ cdef class Tape:
         self.router, self.trials, self.time_ms = router, trials, time_ms
         self.keyspaces, self.tells_events = router.node.keyspaces, router.node.observers.events.wanted
         self.tracks, self.messages, self.scratch = {}, [], Scratch(router)
+        self.scratch.clock.now_ms = time_ms
 
     # -- recording ----------------------------------------------------------------------------
 
@@ -278,7 +279,7 @@ cdef class Tape:
             shares.append(share)
         return shares
 
-    def validations(self):
+    def validations(self, bint heeds_expiry):
         """Return the requests that ask whether all keys still are as their trials have found them."""
         cdef dict parts = {}
         cdef Track track
@@ -292,7 +293,7 @@ cdef class Tape:
             share.version, changes_ms = track.trial.seen.version, track.trial.seen.deadline_ms
             if not part.shares or track.trial.since_hlc < part.since_hlc:
                 part.since_hlc = track.trial.since_hlc
-            if changes_ms and not 0 < part.changes_ms < changes_ms:
+            if heeds_expiry and changes_ms and not 0 < part.changes_ms < changes_ms:
                 part.changes_ms = changes_ms
             part.compares_reads = True
             part.shares.append(share)

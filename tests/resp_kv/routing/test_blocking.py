@@ -176,7 +176,7 @@ def test_keys_of_many_slots(spread, number):
     giver.run("RPUSH", ELSEWHERE[7], "7")
     giver.run("RPUSH", ELSEWHERE[3], "3")
     assert client.run("BLPOP", *ELSEWHERE, "0") == [ELSEWHERE[3], b"3"]
-    assert str(client.run("BLMOVE", "1", "2", "LEFT", "LEFT", "0")).startswith("CROSSSLOT")
+    assert client.run("BLMOVE", ELSEWHERE[7], ELSEWHERE[3], "LEFT", "LEFT", "0") == b"7"
 
 
 def test_streams_of_many_slots(spread):

@@ -68,8 +68,8 @@ def test_errors_and_refusals_are_those_of_the_usual_route():
     with reading() as (_, (client, *_)):
         first, wrong, last = client.pipeline(*multi("GET a", "GET h", "GET b"))
         assert (first, last) == (b"1", b"2") and str(wrong).startswith("WRONGTYPE")
-        with pytest.raises(ReplyError, match="CROSSSLOT"):
-            client.pipeline(*multi("SUNION s t", "GET a"))
+        union, first = client.pipeline(*multi("SUNION a h", "GET a"))
+        assert str(union).startswith("WRONGTYPE") and first == b"1"
         client.call("KV.CONSISTENCY", "WRITE", "ONE")
         with pytest.raises(ReplyError, match="CROSSSLOT"):
             client.pipeline(*LOOK)

@@ -82,3 +82,9 @@ def test_scans_cover_all_nodes_and_the_writes_before_them(client):
     assert len(client.pipeline(*multi("SET x 1", "KEYS key:*", "SET x 2"))[1]) == 299
     assert client.call("EVAL", f"redis.call('SET', 'key:own', 1) {DELETE_ALL}", 0) == 300
     assert client.call("EVAL", "redis.call('RENAME', 'x', 'y') return redis.call('RANDOMKEY')", 0) == b"y"
+
+
+def test_each_random_key_is_drawn_anew(client):
+    client.call("MSET", *[word for n in range(100) for word in (n, 1)])
+    script = "local first = redis.call('RANDOMKEY') repeat until redis.call('RANDOMKEY') ~= first return 1"
+    assert client.call("EVAL", script, 0) == 1

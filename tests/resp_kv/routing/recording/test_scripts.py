@@ -5,12 +5,12 @@ from unittest.mock import patch
 
 import pytest
 
-from cluster.placement.keys import KEY_BYTES_MAX
+from cluster.placement.keys import KEY_BYTES_MAX, stored_key
 from resp_kv.config.budgets import Cap
 from resp_kv.routing.across.parts import Step
 from resp_kv.routing.recording import group, limits
 from tests.resp_kv.rig import ReplyError
-from tests.resp_kv.routing.across.five_nodes import abort, begin, multi, stop_before
+from tests.resp_kv.routing.across.five_nodes import abort, begin, five_nodes, multi, stop_before
 from tests.resp_kv.routing.across.twins import RawClient
 
 COPY = "redis.call('SET', KEYS[2], redis.call('GET', KEYS[1])) return redis.call('GET', KEYS[2])"
@@ -58,6 +58,13 @@ def test_a_long_chain_holds_up_no_other_script_of_its_turn(cluster):
     assert not slow
     cluster.wait_until(lambda: slow)
     assert (quick, slow) == ([1], [b"p40"])
+
+
+def test_chains_of_one_length_stay_together(cluster):
+    client = RawClient(cluster, 0)
+    client.value("MSET", *[word for n in range(40) for word in (f"p{n}", f"p{n + 1}")])
+    assert set(client.ask_all([["EVAL", FOLLOW, 0, 40]] * 10)) == {b"$3\r\np40\r\n"}
+    assert count(client, "trials") <= 41
 
 
 # -- other writers ----------------------------------------------------------------------------------
@@ -113,6 +120,20 @@ def test_a_watched_key(cluster, client):
     assert client.pipeline(*transaction) is None and client.call("MGET", "a", "d") == [b"1", b"1"]
 
 
+@pytest.mark.parametrize("commands", [
+    multi(["EVAL", ADD, 2, "a", "b"]), [["UNWATCH"], ["EVAL", f"{ADD[:-10]} {FOLLOW}", 2, "a", "b", 40]]])
+def test_one_that_does_not_run_leaves_no_pin(cluster, client, commands):
+    client.pipeline(["MSET", *[word for n in range(40) for word in (f"p{n}", f"p{n + 1}")]], ["WATCH", "c"])
+    cluster.connect(1).call("SET", "c", 1)
+    client.node.router.across.contended[stored_key(0, b"a")] = 1
+    with patch.object(group, "ROUNDS_MAX", 5):
+        replies = begin(client, commands)
+        cluster.wait_until(lambda: replies)
+    cluster.wait_ms(20)
+    assert count(client, "trials") and client.call("EXISTS", "a") == 0
+    assert not any(machine.node.router.across.pins.by_part for machine in cluster.machines)
+
+
 # -- time and chance --------------------------------------------------------------------------------
 
 def test_a_key_that_expires_before_the_last_hold_is_missed(cluster, client):
@@ -121,6 +142,20 @@ def test_a_key_that_expires_before_the_last_hold_is_missed(cluster, client):
     stop, replies = stop_before(cluster, Step.HOLD, client, [["EVAL", script, 0]])
     cluster.wait_ms(150)
     assert finish(cluster, stop, replies) == 0 and client.call("MGET", "a", "b") == [None, b"0"]
+
+
+@pytest.mark.parametrize("write", ["", "redis.call('SET', 'b', alive)"])
+def test_keys_that_keep_expiring_do_not_starve_it(write):
+    with five_nodes(delay_ms=1) as cluster:
+        client = cluster.connect(0)
+        first_ms = int(client.call("TIME")[0]) * 1000 + 1500
+        client.pipeline(*[["SET", n, 1, "PXAT", first_ms + 3 * n] for n in range(200)])
+        cluster.wait_ms(first_ms - cluster.machines[0].wall_ms())
+        began_ms = cluster.machines[0].wall_ms()
+        alive = client.call("EVAL", "local alive = 0 for n = 0, 199 do alive = alive + redis.call('EXISTS', n) "
+                                    f"end {write} return alive", 0)
+        expired_ms = first_ms + 3 * (199 - alive)
+        assert alive > 50 and began_ms - 3 <= expired_ms <= cluster.machines[0].wall_ms()
 
 
 def test_a_time_to_live_is_copied_exactly(client):
@@ -164,6 +199,16 @@ def test_a_script_that_leaves_its_slot_keeps_its_place_in_a_pipeline(cluster, in
         replies = client.ask_all([["SET", key, "1"], *(multi(script) if in_transaction else [script]),
                                   ["APPEND", key, "3"], ["GET", key]])
         assert replies[-1] == b"$3\r\n123\r\n"
+
+
+def test_a_read_does_not_pass_a_paused_write(cluster):
+    client = RawClient(cluster, 0)
+    client.value("SADD", "a", "x")
+    client.node.router.across.pause(b"dump", 300)
+    client.send([["SMOVE", "a", "b", "x"], ["SUNION", "b", "c"]])
+    cluster.wait_ms(100)
+    client.node.deliver(client.node.router.across.pause, b"dump", 0)
+    assert client.replies() == [b":1\r\n", b"*1\r\n$1\r\nx\r\n"]
 
 
 def test_one_that_has_left_is_recorded_at_once_until_it_stays(client):
@@ -269,3 +314,18 @@ def test_an_element_that_its_destination_refuses_stays(client):
     with pytest.raises(ReplyError, match="nothing was done$"):
         client.call("LMOVE", "a", "t" * KEY_BYTES_MAX, "LEFT", "LEFT")     # too long for a collection
     assert client.call("LLEN", "a") == 1
+
+
+def test_a_command_with_too_long_a_key_does_nothing(client):
+    client.call("SET", "a", 1)
+    client.call("EVAL", "redis.pcall('DEL', 'a', ARGV[1])", 0, "k" * (KEY_BYTES_MAX + 1))
+    assert client.call("EXISTS", "a") == 1
+
+
+def test_a_refusal_does_not_pass_to_the_next_script(cluster, client):
+    for node in range(5):
+        cluster.connect(node).call("CONFIG", "SET", "max-reply-bytes", 1 << 20)
+    client.call("SET", "{c}1", bytes(600_000))
+    refused, counted = RawClient(cluster, 0).ask_all([
+        ["EVAL", "for _ = 1, 3 do redis.call('GET', '{c}1') end", 0], ["EVAL", RUN, 0, "INCR", "c"]])
+    assert refused.startswith(b"-ERR reply is larger") and counted == b":1\r\n"

@@ -24,6 +24,11 @@ def count(client, name):
     return client.node.router.across.counts[name]
 
 
+def time_ms(client):
+    seconds, microseconds = map(int, client.call("TIME"))
+    return 1000 * seconds + microseconds // 1000
+
+
 def finish(cluster, stop, replies):
     stop.go_on()
     cluster.wait_until(lambda: replies)
@@ -148,14 +153,13 @@ def test_a_key_that_expires_before_the_last_hold_is_missed(cluster, client):
 def test_keys_that_keep_expiring_do_not_starve_it(write):
     with five_nodes(delay_ms=1) as cluster:
         client = cluster.connect(0)
-        first_ms = int(client.call("TIME")[0]) * 1000 + 1500
+        first_ms = time_ms(client) + 200
         client.pipeline(*[["SET", n, 1, "PXAT", first_ms + 3 * n] for n in range(200)])
-        cluster.wait_ms(first_ms - cluster.machines[0].wall_ms())
-        began_ms = cluster.machines[0].wall_ms()
-        alive = client.call("EVAL", "local alive = 0 for n = 0, 199 do alive = alive + redis.call('EXISTS', n) "
-                                    f"end {write} return alive", 0)
-        expired_ms = first_ms + 3 * (199 - alive)
-        assert alive > 50 and began_ms - 3 <= expired_ms <= cluster.machines[0].wall_ms()
+        cluster.wait_ms(first_ms - time_ms(client))
+        began_ms = time_ms(client)
+        script = f"local alive = 0 for n = 0, 199 do alive = alive + redis.call('EXISTS', n) end {write}"
+        alive = client.call("EVAL", f"{script} return alive", 0)
+        assert alive > 50 and began_ms - 3 <= first_ms + 3 * (199 - alive) <= time_ms(client)
 
 
 def test_a_time_to_live_is_copied_exactly(client):

@@ -7,7 +7,6 @@ import logging
 import socket
 from typing import Any, cast
 
-from cluster.placement.databases import is_whole
 from resp_kv.commands.server import info_sections
 from resp_kv.sentinel.directory import Directory, Master
 from resp_kv.sentinel.discovery import Discovery
@@ -43,10 +42,6 @@ class SentinelListener:
         for sock in self.server.open_port("sentinel-port"):
             self.acceptors.append(self.server.loop.create_task(self.accept_forever(sock)))
             log.info("sentinel: listening on %s port %d", *sock.getsockname()[:2])
-        if self.server.cluster is not None and not is_whole(self.server.cluster.founder.plan.new[0]):
-            log.warning("sentinel: database 0 is spread over the nodes, so scripts and transactions over "
-                        "keys of several slots fail there. Give such applications a whole database "
-                        "(cluster-whole-databases), or found the cluster with cluster-standalone yes")
 
     def stop_listening(self) -> None:
         for task in self.acceptors:

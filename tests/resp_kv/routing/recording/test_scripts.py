@@ -25,8 +25,9 @@ def count(client, name):
 
 
 def time_ms(client):
-    seconds, microseconds = map(int, client.call("TIME"))
-    return 1000 * seconds + microseconds // 1000
+    """TIME is not simulated."""
+    return client.call("EVAL", "redis.call('SET', KEYS[1], 1, 'PX', 9) "
+                               "return redis.call('PEXPIRETIME', KEYS[1]) - 9", 1, "clock")
 
 
 def finish(cluster, stop, replies):

@@ -5,7 +5,8 @@ from itertools import cycle, islice
 
 from tests.sim.named import SCENARIOS
 
-BROAD = ("", "tempest", "distant", "across")       # they mix all kinds of fault, and get half of the seeds
+# These mix all kinds of fault, and get half of the seeds.
+BROAD = ("", "tempest", "distant", "across", "recorded")
 SEEDS_A_RUN = 50                           # an interruption loses no more
 
 

@@ -23,6 +23,7 @@
     transactions   banks and locks, which must be strictly serializable: see transactions/
     across    transactions across slots, beside plain commands of their keys: see across/
     across-three  the same on three nodes, which share their read leases
+    recorded  the same on five nodes, with scripts and commands across slots: see recorded/
     register  plain SETs beside logged commands of one key: see failover/register.py
     centres   the same in several data centres: see failover/centres.py
     bystanders   blocked clients get each element once while another node fails (waiting/bystanders.py)
@@ -95,6 +96,7 @@ from tests.sim.listeners.scenario import listeners
 from tests.sim.markers.scenario import markers
 from tests.sim.masters.world import masters
 from tests.sim.messages.world import messages
+from tests.sim.recorded.scenario import recorded
 from tests.sim.revoked.world import revoked
 from tests.sim.rot import rot, whole_rot
 from tests.sim.scans.scenario import scans
@@ -507,6 +509,7 @@ SCENARIOS["outages"] = outages
 SCENARIOS["local-pushes"] = local_pushes
 SCENARIOS["across"] = across
 SCENARIOS["across-three"] = across_three
+SCENARIOS["recorded"] = recorded
 SCENARIOS["cache"] = cache
 SCENARIOS["markers"] = markers
 SCENARIOS["clocks"] = clocks

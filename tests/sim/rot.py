@@ -26,7 +26,7 @@ from tests.sim.history import OK, Operation
 
 MIXED_SHARE = 1 / 3
 MIXED_INTO = ("", "tempest", "elements", "growth", "transactions", "whole", "untold", "shipped", "grow",
-              "shrink", "swap", "serial", "across", "cache")
+              "shrink", "swap", "serial", "across", "recorded", "cache")
 LOSING = {"wipe", "die", "vanish", "follower", "forgetting", "full", "copies"}
 RETRY_MS, TRIES = 13, 30
 SCRUB_MS = 200                 # from one look of the scrub to the next

@@ -38,6 +38,7 @@ from tests.sim.masters.world import MasterWorld
 from tests.sim.messages.world import MessageWorld
 from tests.sim.named import SCENARIOS
 from tests.sim.once import summary
+from tests.sim.recorded.world import RecordedWorld
 from tests.sim.revoked.world import RevokedWorld
 from tests.sim.rot import mix_in
 from tests.sim.scans.world import ScanWorld
@@ -59,8 +60,7 @@ WORLDS = {"waiting": WaitingWorld, "transactions": BankWorld, "failover": Failov
           "whole-rot": WholeWorld, "bystanders": BystanderWorld, "whole-disk": WholeDiskWorld,
           "bank-disk": BankDiskWorld, "watches": WatchWorld, "messages": MessageWorld,
           "revoked": RevokedWorld, "local-pushes": LocalPushWorld, "across": AcrossWorld,
-          "across-three": AcrossWorld,
-          "cache": CacheWorld}
+          "across-three": AcrossWorld, "recorded": RecordedWorld, "cache": CacheWorld}
 AROUND_MS = 400
 TASKS_A_PROCESS = 64            # of eight seeds; now and then a crashed node is still not freed
 # Hash trees are megabytes of zeros that a run hardly touches. Left to itself glibc clears them byte by byte.

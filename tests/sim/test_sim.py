@@ -34,7 +34,7 @@ DIGESTS: set[str] = set()
 ELSEWHERE = ("tempest", "churn", "elements", "growth", "waiting", "transactions", "scans", "whole",
              "whole-full", "tracking", "expiry", "masters", "revoked", "watches", "messages", "subscriptions",
              "markers", "across", "clocks", "failover", "register", "centres", "whole-disk", "bank-disk",
-             "bystanders", "local-pushes", "cache", "across-three")
+             "bystanders", "local-pushes", "cache", "across-three", "recorded")
 # How many seeds the long form runs, if not three.
 SWEEPS = {"": 32, "tempest": 300, "rot": 104, "whole-rot": 207, "distant": 109, "shipped": 127, "whole": 210,
           "mixed-register": 11, "mixed-whole": 12, "mixed-tempest": 4, "mixed-waiting": 5}

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 
 from cluster.placement.keys import slot_of
+from tests.sim.across.steps import Step
 from tests.sim.history import NO, UNKNOWN
 from tests.sim.whole.operation import BITS, RUN_LINES, Form, Operation
 
@@ -11,6 +12,8 @@ from tests.sim.whole.operation import BITS, RUN_LINES, Form, Operation
 class Request(Operation):
     names: dict = field(default_factory=dict)          # of the keys at the server, where they differ
     padding: tuple = ()                                # further commands, which are not judged (crowd.py)
+
+    step_class = Step
 
     @property
     def keys(self):

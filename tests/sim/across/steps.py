@@ -57,8 +57,11 @@ class Step(Operation):
         for words in self.commands:
             if database.passed and not self.has_one_time(database, keys_of(words)):
                 return "only when all its keys are seen at one time"
-            replies.append(database.run(words))
+            replies.append(self.reply_to(database, words))
         return replies
+
+    def reply_to(self, database, words):
+        return database.run(words)
 
     def has_one_time(self, database, bits):
         """Return whether none of some keys outlives a deadline that another key of the Step has passed."""
@@ -80,9 +83,9 @@ class Step(Operation):
 
 def steps_of(request):
     def step(commands, reply, **fields):
-        return Step(request.number, request.form, commands, connection=request.connection, node=request.node,
-                    start_us=request.start_us, end_us=request.end_us, result=request.result, reply=reply,
-                    **fields)
+        return request.step_class(
+            request.number, request.form, commands, connection=request.connection, node=request.node,
+            start_us=request.start_us, end_us=request.end_us, result=request.result, reply=reply, **fields)
 
     commands, reply = request.commands, request.reply
     if request.name == "MGET":

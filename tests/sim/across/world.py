@@ -31,12 +31,12 @@ LEAD_DELAYS = 10                # a burst begins so many delays of a frame befor
 
 
 class AcrossWorld(CallWorld):
-    node_class = WholeNode
+    node_class, canaries, workload_class = WholeNode, CANARIES, Workload
 
     def __init__(self, options, keep_trace=False):
         super().__init__(replace(options, canary=""), keep_trace)
-        self.canary, self.leaders = CANARIES[options.canary](self), Rounds(self)
-        self.workload = Workload(self.stream("workload"), options, self.draw_deadline)
+        self.canary, self.leaders = self.canaries[options.canary](self), Rounds(self)
+        self.workload = self.workload_class(self.stream("workload"), options, self.draw_deadline)
         self.workload.crowd = Crowd(self) if options.crowd else None
         self.calls, self.failed, self.victims = [], [], set()
         self.keys = [self.key_named(0, name, "plain") for name in self.workload.names.values()]

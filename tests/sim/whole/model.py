@@ -197,6 +197,12 @@ class Database:
             self.do_set(key, value)
         return "OK"
 
+    def do_msetnx(self, *words):
+        if self.do_exists(*words[::2]):
+            return 0
+        self.do_mset(*words)
+        return 1
+
     def do_getdel(self, key):
         value = self.do_get(key)
         self.store(key, None)
@@ -318,11 +324,14 @@ class Database:
         return items[-1]
 
     def do_rpoplpush(self, source, target):
+        return self.do_lmove(source, target, "RIGHT", "LEFT")
+
+    def do_lmove(self, source, target, from_end, to_end):
         if not self.value_of(source, "list"):
             return None
         self.value_of(target, "list")
-        item = self.do_rpop(source)
-        self.do_lpush(target, item)
+        item = self.do_lpop(source) if from_end == "LEFT" else self.do_rpop(source)
+        (self.do_lpush if to_end == "LEFT" else self.do_rpush)(target, item)
         return item
 
     def do_lset(self, key, index, item):

@@ -5,25 +5,11 @@ from functools import cache
 import pytest
 
 from resp_kv.routing.across.parts import Step
-from tests.sim.across.client import Call
-from tests.sim.across.scripted import MOMENT_MS, SENDER, ScriptedWorld
 from tests.sim.checkers import Violation
 from tests.sim.recorded.canaries import CANARIES
-from tests.sim.recorded.request import Script
-from tests.sim.recorded.world import RecordedWorld
-from tests.sim.whole.operation import Form
+from tests.sim.recorded.scripted import ScriptedRecording
 
 HOLDS = Step.HOLD, Step.HOLD_FIRST
-AHEAD_MS = 150
-
-
-class ScriptedRecording(ScriptedWorld, RecordedWorld):
-    def send_script(self, *lines):
-        """The SENDER's clock is ahead, so the stamps of the next writes do not show that they are later."""
-        self.machines[SENDER].offset_ms = AHEAD_MS
-        script = Script([tuple(line.split()) for line in lines], ("s0", "s1"))
-        Call(self, self.machines[SENDER], iter([[self.workload.request(Form.SCRIPT, [script])]]))
-        self.wait_ms(MOMENT_MS)
 
 
 def set_before_hold(world):

@@ -78,7 +78,7 @@ class Recording(Group):
         return [transaction.job for transaction in self.transactions]
 
     def run(self) -> Steps:
-        if not (yield from self.prepare_pins()):
+        if not ((yield from self.compare_watched()) and (yield from self.prepare_pins())):
             return
         if self.awaited_key is not None:
             partition = self.roster.plan_for(self.awaited_key).partition
@@ -306,11 +306,9 @@ class ConfirmedAttempt(Attempt):
             part.time_ms = time_ms
 
     def compare_watched(self) -> Generator[Round, None, bool]:
-        """The trials have left their pins."""
-        are_unchanged = yield from super().compare_watched()
-        if not are_unchanged:
-            self.unpin(self.parts)
-        return are_unchanged
+        """The recording has begun with that, and the holds do it again."""
+        yield from ()
+        return True
 
     def confirm_replies(self) -> Generator[Any, None, bool]:
         answered_ms, self.joined.time_ms = self.joined.time_ms, self.time_ms

@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 
 from tests.e2e.differential.comparison import Comparison
-from tests.e2e.differential.episodes import Episode
+from tests.e2e.differential.episodes import SETTINGS, Episode
 from tests.e2e.differential.servers import NO_REDIS, REDIS, running
 
 
@@ -18,6 +18,7 @@ def parser():
     made.add_argument("--seed", type=int, default=random.randrange(10**6), help="default: a new one")
     made.add_argument("--minutes", type=float, default=10)
     made.add_argument("--episode", type=int, help="run only this one")
+    made.add_argument("--settings", default="", help="only those with this text in their name, such as spread")
     made.add_argument("--failures", type=int, default=1, help="stop after so many")
     return made
 
@@ -27,7 +28,11 @@ def main():
     print(f"seed {options.seed}", flush=True)
     if not REDIS.exists():
         print(f"{NO_REDIS}, so three nodes are compared with one")
-    numbers = itertools.count() if options.episode is None else [options.episode]
+    places = [at for at, setting in enumerate(SETTINGS) if options.settings in str(setting)]
+    if not places:
+        parser().error(f"the settings are {', '.join(map(str, SETTINGS))}")
+    numbers = [options.episode] if options.episode is not None else (
+        first + at for first in itertools.count(0, len(SETTINGS)) for at in places)
     failures = 0
     with tempfile.TemporaryDirectory(prefix="resp-kv-") as folder, running(Path(folder)) as servers:
         comparison, end = Comparison(servers), time.monotonic() + 60 * options.minutes

@@ -27,11 +27,11 @@ LEX_BOUNDS = [b"-", b"+", b"[a", b"(a", b"[c", b"(c", b"[", b"(", b"[\xff", b"(b
 
 
 class CollectionCommands(Commands):
-    """`has_one_slot`: all keys have the same hash tag."""
+    """`has_one_slot`: all keys have the same hash tag. Otherwise a few have it."""
 
-    def __init__(self, seed):
+    def __init__(self, seed, one_slot_share=0.7):
         super().__init__(seed)
-        self.kind, self.has_one_slot = b"string", self.chance(0.7)
+        self.kind, self.has_one_slot = b"string", self.chance(one_slot_share)
         self.names = {kind: [self.new_name(kind, number) for number in range(2)]
                       for kind in SHARED_KINDS + PRIVATE_KINDS}
         self.names[b"string"].append(self.new_name(b"string", 2) if self.has_one_slot else b"")
@@ -41,7 +41,7 @@ class CollectionCommands(Commands):
         self.consumers = [b"ada", self.pick(KEYWORDS), self.member()]
 
     def new_name(self, kind, number):
-        name = b"%s%d%s" % (kind, number, b"{t}" * self.has_one_slot)
+        name = b"%s%d%s" % (kind, number, b"{t}" * (self.has_one_slot or self.chance(0.25)))
         if kind in SHARED_KINDS and not self.has_one_slot and self.chance(0.2):
             return self.pick(KEYWORDS)
         if self.chance(0.6):

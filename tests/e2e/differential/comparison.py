@@ -9,9 +9,9 @@ from resp_kv.rdb.streams import STREAMS
 from tests.e2e.differential.episodes import (
     GO_COLD,
     ROWS,
-    SCRIPT_OF_MANY,
     Blocking,
     commands_in,
+    is_of_many,
     keys_of,
     name_of,
     unwrapped,
@@ -308,8 +308,8 @@ def paired(step, replies):
     for words, reply in zip(step, replies, strict=True):
         if words == [b"EXEC"] and reply[:1] == b"*" and reply != b"*-1\r\n":
             yield words, b"*%d\r\n" % len(Link.split(reply))
-            yield from zip(queued, Link.split(reply))
-        elif words[1:2] == [SCRIPT_OF_MANY] and reply[:1] == b"*":
+            yield from paired(queued, Link.split(reply))
+        elif is_of_many(words) and reply[:1] == b"*":
             yield words, b"*%d\r\n" % len(Link.split(reply))
             yield from zip(commands_in(words), Link.split(reply))
         else:

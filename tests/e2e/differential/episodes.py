@@ -1,14 +1,13 @@
 """An episode is a list of steps that starts from empty servers. A step is a list of commands sent at once.
 
 It depends only on the seed and its own number, so one episode of a long run can be repeated by itself. Each
-stays with a few types of value, so that its keys have a history.
+stays with a few types of value, so that its keys have a history. Those have any slots, or all the same one.
 """
 
 import hashlib
 import itertools
 from typing import NamedTuple
 
-from cluster.placement.keys import slot_of
 from resp_kv import commands
 from resp_kv.commands.routes import Route
 from resp_kv.commands.table import row_of
@@ -16,6 +15,8 @@ from tests.e2e.differential.other_commands import OWN_CONTEXT, AllCommands, Soon
 
 ROWS = commands.load()
 STEPS = 100
+ONE_SLOT_SHARE = 0.25          # of the episodes
+SPELLED_WORDS_MAX = 50         # of a command in the text of a script
 GO_COLD = []                   # the step after which nothing is in memory
 KINDS = {                      # of the keys that a group of commands is for
     "string": [b"string"], "bitmap": [b"string"], "versions": [b"string"], "hyperloglog": [b"sketch"],
@@ -28,19 +29,24 @@ TOPICS = [("string", "versions"), ("hash",), ("list",), ("set", "hyperloglog"), 
 # These run the command in their arguments.
 SCRIPT = b"return redis.pcall(unpack(ARGV))"
 SCRIPT_SHA = hashlib.sha1(SCRIPT).hexdigest().encode()
-# Each command of this one has the number of its words before it.
+# Each command of these has the number of its words before it. They follow the cursor of a SCAN to its end.
 SCRIPT_OF_MANY = b"""local replies, at = {}, 1 while at <= #ARGV do local last = at + ARGV[at] \
-replies[#replies + 1], at = redis.pcall(unpack(ARGV, at + 1, last)), last + 1 end return replies"""
+local reply = redis.pcall(unpack(ARGV, at + 1, last)) \
+while ARGV[at + 1]:lower() == 'scan' and not reply.err and reply[1] ~= '0' do \
+local page = redis.call('SCAN', reply[1], unpack(ARGV, at + 3, last)) reply[1] = page[1] \
+for _, key in ipairs(page[2]) do table.insert(reply[2], key) end end \
+replies[#replies + 1], at = reply == nil and {err = 'NULL'} or reply, last + 1 end return replies"""
+SCRIPTS_OF_MANY = (SCRIPT_OF_MANY, b"redis.setresp(3) " + SCRIPT_OF_MANY)
 LIBRARY = b"""#!lua name=differential
 local function run(keys, words) return redis.pcall(unpack(words)) end
 redis.register_function('run', run)
 redis.register_function{function_name='read', callback=run, flags={'no-writes'}}"""
 
-# What these show is checked with further commands, so each is a step by itself.
-ALONE = {"scan", "hscan", "sscan", "zscan", "spop", "srandmember", "hrandfield", "zrandmember", "randomkey",
-         "dbsize", "keys", "swapdb"}
+LISTING = {"keys", "scan", "dbsize", "randomkey"}
+# What these show is checked with further commands, so no write follows them in their step.
+ALONE = {*LISTING, "hscan", "sscan", "zscan", "spop", "srandmember", "hrandfield", "zrandmember", "swapdb"}
 # A cluster runs a transaction or a script in one database, and at one node.
-NOT_NESTED = {"move", "copy", "flushall", "flushdb", "client", "command", "memory", "pubsub"}
+NOT_NESTED = {"move", "flushall", "flushdb", "client", "command", "memory", "pubsub"}
 NOT_IN_SCRIPTS = NOT_NESTED | {"kv.get", "kv.set", "kv.del", "delifeq"}        # Redis does not have these
 
 
@@ -75,7 +81,7 @@ class Episode:
         self.seed, self.number = seed, number
         self.setting = SETTINGS[number % len(SETTINGS)]
         self.has_events = number // len(SETTINGS) % 2 == 1
-        self.made = made = AllCommands(f"{seed} {number}")
+        self.made = made = AllCommands(f"{seed} {number}", ONE_SLOT_SHARE)
         self.protocol = made.pick([2, 3])
         self.topic = TOPICS[number % len(TOPICS)]
         self.kinds = [kind for group in self.topic for kind in KINDS[group]]
@@ -88,16 +94,19 @@ class Episode:
             self.steps.append(self.step())
 
     def step(self):
-        made = self.made
-        way = made.random.choices(
+        return self.made.random.choices(
             [self.single, self.pipeline, self.transaction, self.script, self.filling, self.sequence,
-             self.served], [59, 12, 10, 11, 3, 2, 3])[0]
-        while True:
-            step = way()
-            if self.setting.is_whole or fits_spread_database(step):
-                return step
+             self.served], [59, 12, 10, 11, 3, 2, 3])[0]()
 
     def command(self):
+        """Few commands have several keys, so some draws insist on that."""
+        keys_min = 2 * self.made.chance(0.15)
+        while True:
+            words = self.any_command()
+            if len(set(keys_of(words))) >= keys_min:
+                return words
+
+    def any_command(self):
         made = self.made
         [makers] = made.random.choices([self.on_topic, self.generic, made.makers], [68, 17, 15])
         name, maker = made.pick(makers)
@@ -111,9 +120,18 @@ class Episode:
         batch = []
         while len(batch) < count:
             words = self.command()
-            if not is_alone(words) and name_of(words) not in refused:
+            if not (is_alone(words) or name_of(words) in refused or (refused and names_database(words))):
                 batch += [words] * (1 + (self.made.chance(0.2) and not compares_deadlines(words)))
         return batch[:count]
+
+    def with_listing(self, commands, anywhere):
+        """Now and then add a command that lists keys. It comes last, unless it may stand `anywhere`."""
+        made = self.made
+        if not made.chance(0.3):
+            return commands
+        name = made.pick(sorted(LISTING))
+        at = made.random.randrange(len(commands) + 1) if name in anywhere else len(commands)
+        return [*commands[:at], made.made_by(name.upper(), getattr(made, f"make_{name}")), *commands[at:]]
 
     # -- kinds of step ------------------------------------------------------------------------
 
@@ -129,31 +147,30 @@ class Episode:
     def transaction(self):
         made = self.made
         inside = self.batch(made.pick([1, 2, 8] if made.has_one_slot else [1, 2, 4]), NOT_NESTED)
+        if made.chance(0.3):
+            inside.insert(made.random.randrange(len(inside) + 1), self.evaluation())
         end = [b"DISCARD"] if made.chance(0.05) else [b"EXEC"]
-        before = []
         if made.chance(0.2) and (keys := keys_of(inside[0])):
             change = made.pick([[b"UNWATCH"], [b"TYPE", keys[0]], [b"SET", keys[0], made.value()[:100]]])
-            before = [[b"WATCH", keys[0]], change]
-        return [*before, [b"MULTI"], *inside, end]
+            return [[b"WATCH", keys[0]], change, [b"MULTI"], *inside, end]
+        return [[b"MULTI"], *self.with_listing(inside, {"keys", "dbsize"}), end]
 
     def script(self):
-        is_of_many = self.made.chance(0.3)
-        inside = self.batch(self.made.pick([2, 6]) if is_of_many else 1, NOT_IN_SCRIPTS)
-        keys = [key for words in inside for key in keys_of(words)]
-        if self.setting.is_whole and self.made.chance(0.3):
-            keys = []                      # there a script need not declare them
-        if is_of_many:
-            return [[b"EVAL", SCRIPT_OF_MANY, b"%d" % len(keys), *keys,
-                     *[word for words in inside for word in (b"%d" % len(words), *words)]]]
-        call = [b"%d" % len(keys), *keys, *inside[0]]
-        suffix = b"_RO" if self.made.chance(0.1) else b""
-        way = self.made.random.random()
-        if way < 0.7:
+        made = self.made
+        way, suffix = made.random.random(), b"_RO" if made.chance(0.1) else b""
+        if way < 0.4:
+            inside = self.batch(made.pick([2, 6]), NOT_IN_SCRIPTS)
+            return [self.call_of_many(self.with_listing(inside, {"keys", "dbsize", "scan"}))]
+        if way < 0.6:
+            return [self.evaluation(suffix)]
+        words = self.with_listing(self.batch(1, NOT_IN_SCRIPTS), ())[-1]
+        call = [*self.declared([words]), *words]
+        if way < 0.75:
             return [[b"EVAL" + suffix, SCRIPT, *call]]
-        if way < 0.95:
+        if way < 0.88:
             return [[b"SCRIPT", b"LOAD", SCRIPT], [b"SCRIPT", b"EXISTS", SCRIPT_SHA],
                     [b"EVALSHA" + suffix, SCRIPT_SHA, *call]]
-        function = self.made.pick([[b"FCALL", b"run"], [b"FCALL_RO", b"read"]])
+        function = made.pick([[b"FCALL", b"run"], [b"FCALL", b"run"], [b"FCALL_RO", b"read"]])
         return [[b"FUNCTION", b"LOAD", b"REPLACE", LIBRARY], [*function, *call],
                 [b"FUNCTION", b"DELETE", b"differential"]]
 
@@ -173,6 +190,34 @@ class Episode:
         prefix, channel = made.pick([b"", b"P", b"S"]), made.member()
         return [[prefix + b"SUBSCRIBE", channel], [b"PING"], [prefix + b"UNSUBSCRIBE", channel]]
 
+    # -- calls of scripts ---------------------------------------------------------------------
+
+    def evaluation(self, suffix=b""):
+        """Return an EVAL of one command."""
+        [words] = self.batch(1, NOT_IN_SCRIPTS)
+        keys = keys_of(words)
+        if len(words) <= SPELLED_WORDS_MAX and self.made.chance(0.5):
+            return [b"EVAL" + suffix, spelled_out(words, keys), b"%d" % len(keys), *keys, *words]
+        return [b"EVAL" + suffix, SCRIPT, *self.declared([words]), *words]
+
+    def call_of_many(self, commands):
+        """A script in RESP3 returns a map in the order of a Lua table, in which XINFO cannot be compared."""
+        has_resp3 = self.made.chance(0.3) and "xinfo" not in map(name_of, commands)
+        return [b"EVAL", SCRIPTS_OF_MANY[has_resp3], *self.declared(commands), *counted(commands)]
+
+    def declared(self, commands):
+        """Return a number and so many keys: all of these commands, some of them, or none."""
+        share = self.made.pick([1, 1, 0.5, 0])
+        keys = [key for words in commands for key in keys_of(words) if self.made.chance(share)]
+        return [b"%d" % len(keys), *keys]
+
+
+def spelled_out(words, keys):
+    """Return a script for one command, whose text shows that it uses only the keys that it declares."""
+    arguments = [b"KEYS[%d]" % (keys.index(word) + 1) if word in keys else b"ARGV[%d]" % at
+                 for at, word in enumerate(words[1:], 2)]
+    return b"return redis.pcall(%b)" % b", ".join([b"'%b'" % words[0], *arguments])
+
 
 def group_of(maker):
     return ROWS[maker[0].lower().encode()].group
@@ -189,12 +234,21 @@ def keys_of(words):
 
 def unwrapped(words):
     """Return the only command that a script runs, or any other as it is."""
-    is_wrapper = ROWS[words[0].lower()].route == Route.SCRIPT and words[1] != SCRIPT_OF_MANY
-    return words[3 + int(words[2]):] if is_wrapper else words
+    is_wrapper = ROWS[words[0].lower()].route == Route.SCRIPT and not is_of_many(words)
+    return (is_wrapper and words[3 + int(words[2]):]) or words
+
+
+def is_of_many(words):
+    return len(words) > 1 and words[1] in SCRIPTS_OF_MANY
+
+
+def counted(commands):
+    """Return the arguments for one of the SCRIPTS_OF_MANY."""
+    return [word for words in commands for word in (b"%d" % len(words), *words)]
 
 
 def commands_in(words):
-    """Yield the commands among the words of a call of SCRIPT_OF_MANY."""
+    """Yield the commands among the words of a call of one of the SCRIPTS_OF_MANY."""
     at = 3 + int(words[2])
     while at < len(words):
         end = at + 1 + int(words[at])
@@ -210,15 +264,10 @@ def compares_deadlines(words):
     return not {b"GT", b"LT"}.isdisjoint(map(bytes.upper, words))
 
 
-def fits_spread_database(step):
-    """Return whether whatever must be atomic is within one slot, or is a transaction that may span slots."""
-    together = [keys_of(words) for words in step if ROWS[words[0].lower()].route != Route.SCATTER]
-    if [b"MULTI"] in step and not all(map(may_span_slots, step)):
-        together = [[key for words in step for key in keys_of(words)]]
-    return all(len(set(map(slot_of, keys))) <= 1 for keys in together)
+def names_database(words):
+    return name_of(words) == "copy" and b"DB" in map(bytes.upper, words[3:])
 
 
-def may_span_slots(words):
-    """Return whether a command may be part of a transaction across slots."""
-    route = ROWS[words[0].lower()].route
-    return route == Route.SCATTER or (route != Route.SORT and len(set(keys_of(words))) <= 1)
+def commands_run_by(step):
+    """Return the commands of a step, with those that its scripts run in place of the scripts."""
+    return [one for words in step for one in (commands_in(words) if is_of_many(words) else [unwrapped(words)])]

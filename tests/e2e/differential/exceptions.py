@@ -54,9 +54,6 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
         lambda it: it.reply.startswith(b"-ERR on a cluster one command, transaction or script writes at "),
     "A cluster refuses SWAPDB.":
         lambda it: it.name == "swapdb" and len(it.server.ports) > 1,
-    "As in Redis Cluster, the patterns of SORT may not leave its slot in a spread database.":
-        lambda it: b"of SORT denied in Cluster mode" in it.reply and not it.server.setting.is_whole
-        and any(b"*" in word for word in it.words[2:]),
     # We answer as Redis 7.4, and programs may rely on what it accepts.
     "A cursor may be negative, or empty up to its first zero byte.":
         lambda it: it.expected == b"-ERR invalid cursor\r\n"

@@ -1,7 +1,7 @@
 """Steps whose events have rules of their own, and that random episodes seldom have: writes that change
 nothing, deadlines that have passed, and several writes of one key in one job of a cluster."""
 
-from tests.e2e.differential.episodes import Blocking
+from tests.e2e.differential.episodes import SCRIPT_OF_MANY, Blocking, counted
 from tests.e2e.differential.other_commands import Soon
 
 MANY = " ".join(f"m{number}" for number in range(200))
@@ -27,7 +27,30 @@ LINES = [
     "XADD a NOMKSTREAM 1 f 1; XADD a MAXLEN 0 1 f 1; XADD a 2 MAXLEN 1; XADD a NOMKSTREAM MINID 9 3 f 1",
     "XGROUP CREATE a g 0 MKSTREAM; XGROUP DELCONSUMER a g c; XREADGROUP GROUP g c STREAMS a >",
 ]
-EMPTY = [[b"DEL", b"a", b"b", b"{a}b"]]
+# The keys a, b and c have three slots, so a spread database runs these commands in pieces.
+ACROSS_SLOTS = [
+    "RPUSH a x y; LMOVE a b LEFT RIGHT; RPOPLPUSH a b; LMOVE a b LEFT LEFT; SET c 1; LMOVE b c LEFT LEFT",
+    "SET c 1; LMOVE a c LEFT LEFT; SMOVE a c x; RPOPLPUSH c a; SMOVE c a x; LMOVE c a UP LEFT",
+    "SADD a x y; SADD b x; SMOVE a b x; SMOVE a b z; SMOVE a c y; SUNIONSTORE a b c; SINTERSTORE a b c",
+    "RPUSH b x y; LMPOP 3 a b c LEFT; BLPOP a b 0.001; LMPOP 2 a b LEFT; ZADD c 1 x; ZMPOP 2 a c MIN",
+    f"SET a 1 PXAT {MS}; RENAME a b; COPY b a; COPY b a; RENAMENX a b; COPY a b REPLACE; RENAME c a",
+    f"HSETEX a EXAT {SECONDS} FIELDS 1 f 1; RPUSH b {MANY}; COPY b c; RENAME a b; RENAME c a; LPOP a",
+    "MSETNX a 1 b 2 a 3; MSETNX c 1 a 2; MSETEX 2 a 1 c 2 KEEPTTL; MSETEX 2 a 1 b 2 XX EX 600; LCS a c",
+    "SET a 1; BITOP OR b a c; BITOP AND b c c; PFADD b x; PFMERGE c b; PFMERGE c b; PFCOUNT b c; PFMERGE a b",
+    "ZADD a 1 x; SADD b x y; ZUNIONSTORE c 2 a b; ZRANGESTORE b c 5 9; ZDIFFSTORE a 2 a c; ZINTER 2 a c",
+    "GEOADD a 13 52 x; GEORADIUS a 13 52 1 km STORE b; GEOSEARCHSTORE b c FROMMEMBER x BYRADIUS 1 m",
+    "RPUSH a b c; MSET b 2 c 1; SORT a BY * GET * GET #; DEL c; SORT a BY * GET * STORE c; SORT a GET *->f",
+    "XADD a 1 f 1; XADD b 1 f 2; XREAD STREAMS a c b 0 0 0; XREAD STREAMS c a $ +; XREAD STREAMS c a 0 x",
+    "XADD a 1 f 1; XGROUP CREATE a g 0; XREADGROUP GROUP g c STREAMS a b > >; XGROUP CREATE b g 0 MKSTREAM; "
+    "XREADGROUP GROUP g c STREAMS a b > $; XREADGROUP GROUP g c STREAMS b a > >",
+]
+# What these call depends on the replies that they get.
+SCRIPTS = [
+    b"while redis.call('LMOVE', 'a', 'b', 'LEFT', 'LEFT') do end return redis.call('LRANGE', 'b', 0, -1)",
+    b"return redis.call('RPUSH', redis.call('RPOP', redis.call('LINDEX', 'a', 0)), redis.call('DBSIZE'))",
+    b"for _, key in ipairs(redis.call('KEYS', 'a')) do redis.call('RENAME', key, 'c') end",
+]
+EMPTY = [[b"DEL", b"a", b"b", b"c", b"{a}b"]]
 
 
 def rare_steps():
@@ -36,6 +59,18 @@ def rare_steps():
     for commands in map(commands_of, LINES):
         steps += [commands, EMPTY, [[b"MULTI"], *commands, [b"EXEC"]], EMPTY]
     return [*steps, *between_databases(), *expiries(), *waits()]
+
+
+def steps_across_slots():
+    """Each line of ACROSS_SLOTS begins without keys: as a pipeline, as a transaction, and as a script."""
+    steps = []
+    for commands in map(commands_of, ACROSS_SLOTS):
+        script = [b"EVAL", SCRIPT_OF_MANY, b"0", *counted(commands)]
+        steps += [commands, EMPTY, [[b"MULTI"], *commands, [b"EXEC"]], EMPTY, [script], EMPTY]
+    for script in SCRIPTS:
+        steps += [commands_of("RPUSH a a b c"), [[b"EVAL", script, b"0"]], EMPTY]
+    waiting, write = commands_of("BLMOVE a b LEFT LEFT 0; RPUSH a x")
+    return [*steps, [Blocking(waiting), write]]
 
 
 def commands_of(line):

@@ -1,6 +1,6 @@
 """A difference as text: the commands that lead to it, the replies or events, and how to repeat it."""
 
-from tests.e2e.differential.episodes import GO_COLD, SCRIPT_OF_MANY, Blocking, commands_in
+from tests.e2e.differential.episodes import GO_COLD, SCRIPT_OF_MANY, Blocking, commands_in, is_of_many
 from tests.e2e.differential.other_commands import Fetched
 
 INLINE_BYTES_MAX, SHOWN_BYTES_MAX, SHOWN_WORDS_MAX = 33, 80, 24
@@ -44,9 +44,10 @@ class Listing:
             self.lines.append(f"    {name} = {quoted(word[:SHOWN_BYTES_MAX])}{rest} ({len(word)} bytes)")
 
     def command_text(self, words):
-        if words[1:2] == [SCRIPT_OF_MANY]:
+        if is_of_many(words):
             inside = "; ".join(map(self.command_text, commands_in(words)))
-            return f"(one script with {int(words[2])} declared keys) {inside}"
+            protocol = "" if words[1] == SCRIPT_OF_MANY else " in RESP3"
+            return f"(one script{protocol} with {int(words[2])} declared keys) {inside}"
         rest = f" ... ({len(words)} words)" if len(words) > SHOWN_WORDS_MAX else ""
         return " ".join(map(self.word_text, words[:SHOWN_WORDS_MAX])) + rest
 

@@ -7,7 +7,7 @@ from zlib import crc32
 
 from tests.e2e.cluster import FEW_PARTITIONS, SMALL, Cluster
 from tests.e2e.conftest import PATIENT
-from tests.e2e.differential.episodes import keys_of, name_of
+from tests.e2e.differential.episodes import LISTING, commands_run_by, keys_of, name_of
 from tests.e2e.differential.events import CLASSES, Listener
 from tests.e2e.moving_in.sources import program
 from tests.e2e.server import Node, eventually
@@ -144,7 +144,7 @@ class ThreeNodes(OurServer):
 
     def chosen_link(self, step):
         """Return the link to the leader of the step's first key, or to one of its followers."""
-        if not self.setting.is_whole and any(name_of(words) in LISTING for words in step):
+        if not self.setting.is_whole and any(name_of(words) in LISTING for words in commands_run_by(step)):
             self.catch_up()
         key = next((key for words in step for key in keys_of(words)), b"")
         leader = self.leader_of(b"" if self.setting.is_whole else key)
@@ -163,9 +163,6 @@ class ThreeNodes(OurServer):
         """Wait until all replicas have all writes. In a spread database any of them may list a key."""
         for link in self.links:
             assert link.ask(b"KV.GET", b"no such key", b"LEVEL", b"ALL")[:1] == b"*"
-
-
-LISTING = {"keys", "scan", "dbsize", "randomkey"}
 
 
 def as_dict(flat):

@@ -25,7 +25,7 @@ from tests.e2e.differential.episodes import KINDS, ROWS, SETTINGS, Episode, Sett
 from tests.e2e.differential.events import CLASSES, Event, first_difference
 from tests.e2e.differential.exceptions import NOT_GENERATED, REFUSED_DUMP
 from tests.e2e.differential.other_commands import AllCommands, Fetched
-from tests.e2e.differential.rare_events import commands_of, rare_steps
+from tests.e2e.differential.rare_events import commands_of, rare_steps, steps_across_slots
 from tests.e2e.differential.servers import NO_REDIS, REDIS, running
 
 SEED, ROUNDS, SAMPLE_ROUNDS = 1, 5, 2
@@ -139,9 +139,11 @@ def episode_with_events(steps, is_whole=False):
     return episode
 
 
-@pytest.mark.parametrize("is_whole", [False, True], ids=["spread", "whole"])
-def test_rare_events_are_the_same(servers, is_whole):
-    steps, comparison = rare_steps(), Comparison(servers)
+@pytest.mark.parametrize(("steps_of", "is_whole"), [(rare_steps, False), (rare_steps, True),
+                                                    (steps_across_slots, False)],
+                         ids=["spread", "whole", "across slots"])
+def test_rare_events_are_the_same(servers, steps_of, is_whole):
+    steps, comparison = steps_of(), Comparison(servers)
     if report := comparison.check(episode_with_events(steps, is_whole)):
         pytest.fail(report, pytrace=False)
     assert comparison.counts["commands"] > sum(map(len, steps))        # no known difference has ended it

@@ -55,6 +55,7 @@ from resp_kv.routing.blocking.arguments import (
     turn_of,
     with_ids,
 )
+from resp_kv.routing.blocking.group_check import GroupCheck
 from resp_kv.routing.blocking.key_filter import KeyFilter, Versions, filter_for
 from resp_kv.routing.blocking.pop_job import PopJob, rules_out_receipt, ticket_of
 from resp_kv.routing.execute.context import CommandContext
@@ -109,6 +110,13 @@ class BlockedClient:
             stored_key(database, self.args[2]))
 
     @property
+    def needs_group_check(self) -> bool:
+        """Whether it is a new XREADGROUP that one slot could refuse while another gives entries."""
+        router = self.blocked.router
+        return self.command.name == "xreadgroup" and self.is_new and len(by_unit(self.tried)) > 1 and bool(
+            router.recorder.serves(router.job_of(self.client, self.command, self.args)))
+
+    @property
     def wants_new_entries(self) -> bool:
         """Whether an id of its XREAD is `$`."""
         return self.command.name == "xread" and b"$" in self.id_words
@@ -153,8 +161,21 @@ class BlockedClient:
             self.read_at_coordinators()
         elif self.command.name == "xread" or (pops(self.command) and len(by_unit(self.tried)) > 1):
             self.peek()
+        elif self.needs_group_check:
+            self.is_busy = True
+            GroupCheck(self.blocked.router, self.client, self.args, {key[PREFIX_BYTES:] for key in self.tried},
+                       self.checked_groups).ask()
         else:
             self.pop(self.tried)
+
+    def checked_groups(self, error: CommandError | None) -> None:
+        self.end_attempt()
+        if self.is_gone:
+            return
+        if error is None:
+            self.pop(self.tried)
+        else:
+            self.finish(error)
 
     def settle_ids(self, last_ids: dict[bytes, bytes], seen: Versions | None = None) -> None:
         """Replace `$` for these stored keys."""

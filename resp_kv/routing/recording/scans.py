@@ -119,12 +119,14 @@ class Scan:
         return found + [name for name in matching(pattern, list(written)) if self.type_of(name)]
 
     def page(self, args: list[bytes]) -> list[Any]:
-        """Keys that the run has created stand on the last page."""
-        options = ScanOptions(args[2:])
-        cursor, page = elements_of(self.answer(b"scan", b"%d" % scan_cursor(args[1]), *args[2:]))
+        """The written keys that the nodes may not list stand on the first page, since the client may fetch
+        the others after the job. With TYPE, such a key may come twice."""
+        start, options = scan_cursor(args[1]), ScanOptions(args[2:])
+        cursor, page = elements_of(self.answer(b"scan", b"%d" % start, *args[2:]))
         names = names_in(page)
-        if string_in(cursor) == b"0":
-            names += options.chosen([name for name, one in self.written().items() if not self.was_live(one)])
+        if not start:
+            names += options.chosen([name for name, track in self.written().items()
+                                     if options.type is not None or not self.was_live(track)])
         found = [name for name in dict.fromkeys(names) if self.is_there(name, options.type)]
         return [string_in(cursor), found]
 

@@ -48,6 +48,8 @@ class Pieces:
         return gathered(self.row, list(map(succeeded, replies)) if self.row.is_write else replies)
 
     def pop(self) -> bytes:
+        if (reply := self.on_missing_keys()).startswith(b"-"):
+            return reply
         for key in dict.fromkeys(self.keys):
             reply = self.call(key, self.with_key(key))
             if reply not in NOTHING:
@@ -82,6 +84,8 @@ class Pieces:
         pieces = [(key, [*head, key, word]) for key, word in zip(self.keys, options.ids, strict=True)]
         if options.group is not None:
             pieces = self.first_failing(pieces, options.group) or pieces
+        elif "m" in self.client.node.observers.events.chosen:
+            pieces = self.first_failing_read(pieces) or pieces
         found: list[bytes] = []
         for key, words in pieces:
             if (reply := self.call(key, words)).startswith(b"-"):
@@ -97,6 +101,16 @@ class Pieces:
             probe = [b"xpending", key, group, start, b"+", b"0"]
             if words[-1] in (b"+", b"-") or words[-1].startswith(b"(") or self.tape.call(
                     self.client, self.client.db, key, probe, events=[]).startswith(b"-"):
+                return [(key, words)]
+        return []
+
+    def first_failing_read(self, pieces: list[tuple[bytes, list[bytes]]]) -> list[tuple[bytes, list[bytes]]]:
+        """The same for an XREAD. The streams before that one are looked up, and so missed, only once."""
+        for at, (key, words) in enumerate(pieces):
+            probe = [b"xread", b"count", b"1", b"streams", key, words[-1]]
+            if self.tape.call(self.client, self.client.db, key, probe, events=[]).startswith(b"-"):
+                for earlier, _ in pieces[:at]:
+                    self.call(earlier, [b"exists", earlier])
                 return [(key, words)]
         return []
 

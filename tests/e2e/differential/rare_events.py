@@ -33,6 +33,7 @@ ACROSS_SLOTS = [
     "SET c 1; LMOVE a c LEFT LEFT; SMOVE a c x; RPOPLPUSH c a; SMOVE c a x; LMOVE c a UP LEFT",
     "SADD a x y; SADD b x; SMOVE a b x; SMOVE a b z; SMOVE a c y; SUNIONSTORE a b c; SINTERSTORE a b c",
     "RPUSH b x y; LMPOP 3 a b c LEFT; BLPOP a b 0.001; LMPOP 2 a b LEFT; ZADD c 1 x; ZMPOP 2 a c MIN",
+    "RPUSH a x; LMPOP 3 a b LEFT; BZMPOP 1 3 a b MIN; LMPOP 2 a b UP; BLPOP a b x; LMPOP 2 b a LEFT COUNT 0",
     f"SET a 1 PXAT {MS}; RENAME a b; COPY b a; COPY b a; RENAMENX a b; COPY a b REPLACE; RENAME c a",
     f"HSETEX a EXAT {SECONDS} FIELDS 1 f 1; RPUSH b {MANY}; COPY b c; RENAME a b; RENAME c a; LPOP a",
     "MSETNX a 1 b 2 a 3; MSETNX c 1 a 2; MSETEX 2 a 1 c 2 KEEPTTL; MSETEX 2 a 1 b 2 XX EX 600; LCS a c",
@@ -43,6 +44,8 @@ ACROSS_SLOTS = [
     "XADD a 1 f 1; XADD b 1 f 2; XREAD STREAMS a c b 0 0 0; XREAD STREAMS c a $ +; XREAD STREAMS c a 0 x",
     "XADD a 1 f 1; XGROUP CREATE a g 0; XREADGROUP GROUP g c STREAMS a b > >; XGROUP CREATE b g 0 MKSTREAM; "
     "XREADGROUP GROUP g c STREAMS a b > $; XREADGROUP GROUP g c STREAMS b a > >",
+    "XADD a 1 f 1; XGROUP CREATE a g 0; XREADGROUP GROUP g c BLOCK 1 STREAMS a b c > > >; XPENDING a g; "
+    "XGROUP CREATE b g 0 MKSTREAM; XREADGROUP GROUP g c BLOCK 1 STREAMS a b c > x >; XPENDING a g",
 ]
 # What these call depends on the replies that they get.
 SCRIPTS = [
@@ -50,6 +53,8 @@ SCRIPTS = [
     b"return redis.call('RPUSH', redis.call('RPOP', redis.call('LINDEX', 'a', 0)), redis.call('DBSIZE'))",
     b"for _, key in ipairs(redis.call('KEYS', 'a')) do redis.call('RENAME', key, 'c') end",
 ]
+# The client fetches the further pages after the transaction.
+SCANS = ["COPY a c; SCAN 0 COUNT 1", "DEL a; SADD a x; RENAME a b; SCAN 0 TYPE set"]
 EMPTY = [[b"DEL", b"a", b"b", b"c", b"{a}b"]]
 
 
@@ -69,6 +74,8 @@ def steps_across_slots():
         steps += [commands, EMPTY, [[b"MULTI"], *commands, [b"EXEC"]], EMPTY, [script], EMPTY]
     for script in SCRIPTS:
         steps += [commands_of("RPUSH a a b c"), [[b"EVAL", script, b"0"]], EMPTY]
+    for line in SCANS:
+        steps += [commands_of("SET a 1; SET b 1"), commands_of(f"MULTI; {line}; EXEC"), EMPTY]
     waiting, write = commands_of("BLMOVE a b LEFT LEFT 0; RPUSH a x")
     return [*steps, [Blocking(waiting), write]]
 

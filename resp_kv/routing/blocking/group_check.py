@@ -6,16 +6,18 @@ first asked for none of its pending entries. A slot that does not answer is left
 """
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from cluster.atomic.task import Levels
+from cluster.quorum.failure import as_failure
 from resp_kv.commands.streams import ids
 from resp_kv.commands.streams.reading import LAST_OF_GROUP, ReadOptions
 from resp_kv.commands.table import COMMANDS
 from resp_kv.errors import CommandError
-from resp_kv.routing.scatter import ScatterGather
+from resp_kv.routing.scatter import failure_in
 
-ENDINGS = {b"-NOGROUP": " in XREADGROUP with GROUP option", b"-WRONGTYPE": ""}     # of the command's error
+ENDINGS = {"NOGROUP": " in XREADGROUP with GROUP option", "WRONGTYPE": ""}     # of the command's error
 
 
 class GroupCheck:
@@ -27,6 +29,7 @@ class GroupCheck:
         options: Any = ReadOptions(args, "xreadgroup")
         self.group = options.group
         self.unasked: list[bytes] = []
+        self.failures: dict[int, Any] = {}         # or None, by the place among those that are being asked
         self.id_error: CommandError | None = None
         for name, word in zip(options.keys, options.ids, strict=True):
             if name in names and self.id_error is None:
@@ -37,18 +40,21 @@ class GroupCheck:
         """While misses are events, no stream is asked behind one that fails."""
         count = 1 if "m" in self.router.node.observers.events.chosen else len(self.unasked)
         names, self.unasked = self.unasked[:count], self.unasked[count:]
-        parts = ScatterGather(len(names), self.hear)
+        self.failures = {}
         for number, name in enumerate(names):
             job = self.router.job_of(self.client, COMMANDS[b"xpending"],
                                      [b"XPENDING", name, self.group, b"-", b"+", b"0"])
             own = job.levels               # a lower read level could miss a new group
             job.levels = Levels(own.write, own.write, own.read_timeout_ms, own.write_timeout_ms, own.flags)
-            self.router.run(job, parts.slot(number))
+            self.router.run(job, partial(self.hear, number, len(names)))
 
-    def hear(self, replies: list[bytes | None], _: Any) -> None:
-        for reply in filter(None, replies):
-            if (ending := ENDINGS.get(reply.partition(b" ")[0])) is not None:
-                self.then(CommandError(reply[1:-2].decode(errors="surrogateescape") + ending))
+    def hear(self, number: int, count: int, reply: bytes | None, error: Any) -> None:
+        self.failures[number] = as_failure(error) if error else failure_in(reply or b"")
+        if len(self.failures) < count:
+            return
+        for failure in map(self.failures.get, range(count)):
+            if failure is not None and failure.code in ENDINGS:
+                self.then(CommandError(failure + ENDINGS[failure.code]))
                 return
         if self.unasked and not self.client.closed:
             self.ask()

@@ -162,9 +162,8 @@ class BlockedClient:
         elif self.command.name == "xread" or (pops(self.command) and len(by_unit(self.tried)) > 1):
             self.peek()
         elif self.needs_group_check:
-            self.is_busy = True
-            GroupCheck(self.blocked.router, self.client, self.args, {key[PREFIX_BYTES:] for key in self.tried},
-                       self.checked_groups).ask()
+            self.is_busy, names = True, {key[PREFIX_BYTES:] for key in self.tried}
+            GroupCheck(self.blocked.router, self.client, self.args, names, self.checked_groups).ask()
         else:
             self.pop(self.tried)
 

@@ -18,7 +18,7 @@ def parser():
     made.add_argument("--seed", type=int, default=random.randrange(10**6), help="default: a new one")
     made.add_argument("--minutes", type=float, default=10)
     made.add_argument("--episode", type=int, help="run only this one")
-    made.add_argument("--settings", default="", help="only those with this text in their name, such as spread")
+    made.add_argument("--settings", default="", help="only those whose name has this, such as spread")
     made.add_argument("--failures", type=int, default=1, help="stop after so many")
     return made
 

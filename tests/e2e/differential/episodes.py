@@ -270,4 +270,5 @@ def names_database(words):
 
 def commands_run_by(step):
     """Return the commands of a step, with those that its scripts run in place of the scripts."""
-    return [one for words in step for one in (commands_in(words) if is_of_many(words) else [unwrapped(words)])]
+    return [one for words in step
+            for one in (commands_in(words) if is_of_many(words) else [unwrapped(words)])]

@@ -4,7 +4,6 @@ import re
 from collections.abc import Callable
 from typing import NamedTuple
 
-from cluster.placement.keys import slot_of
 from tests.e2e.differential.episodes import keys_of, name_of
 
 DOUBLE = re.compile(rb",?-?\d+(\.\d+)?(e[-+]\d+)?")
@@ -88,8 +87,8 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
         and b"string type" in it.expected,
 }
 
-FURTHER_MISS = ("In a spread database, an XREAD of several streams of one slot first asks their leader what "
-                "$ stands for. That is one more read of each stream, with its own keymiss.")
+FURTHER_MISS = ("In a spread database, an XREAD BLOCK of several streams asks their leaders what $ stands "
+                "for, if one is large or two share a slot. That is one more read of each, with its keymiss.")
 REFUSED_DUMP = ("Redis refuses its own DUMP of a stream that XDEL and XTRIM have emptied. We restore that "
                 "payload, so the episode ends there.")
 
@@ -131,5 +130,6 @@ def reason_for(exchange):
 
 def keys_with_further_miss(commands):
     """Return the keys that FURTHER_MISS is about."""
-    reads = [set(keys_of(words)) for words in commands if name_of(words) == "xread" and b"$" in words]
-    return {key for keys in reads if len(set(map(slot_of, keys))) < len(keys) for key in keys}
+    reads = [set(keys_of(words)) for words in commands
+             if name_of(words) == "xread" and {b"BLOCK", b"$"} <= set(map(bytes.upper, words))]
+    return {key for keys in reads if len(keys) > 1 for key in keys}

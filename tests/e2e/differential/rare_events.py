@@ -1,5 +1,6 @@
 """Steps whose events have rules of their own, and that random episodes seldom have: writes that change
-nothing, deadlines that have passed, and several writes of one key in one job of a cluster."""
+nothing, deadlines that have passed, several writes of one key in one job of a cluster, and the pieces of
+commands with keys of several slots."""
 
 from tests.e2e.differential.episodes import SCRIPT_OF_MANY, Blocking, counted
 from tests.e2e.differential.other_commands import Soon
@@ -46,6 +47,7 @@ ACROSS_SLOTS = [
     "XREADGROUP GROUP g c STREAMS a b > $; XREADGROUP GROUP g c STREAMS b a > >",
     "XADD a 1 f 1; XGROUP CREATE a g 0; XREADGROUP GROUP g c BLOCK 1 STREAMS a b c > > >; XPENDING a g; "
     "XGROUP CREATE b g 0 MKSTREAM; XREADGROUP GROUP g c BLOCK 1 STREAMS a b c > x >; XPENDING a g",
+    "SET a 1; XREADGROUP GROUP g c BLOCK 1 STREAMS a b > >; XREADGROUP GROUP g c BLOCK 1 STREAMS b a > >",
 ]
 # What these call depends on the replies that they get.
 SCRIPTS = [
@@ -54,7 +56,7 @@ SCRIPTS = [
     b"for _, key in ipairs(redis.call('KEYS', 'a')) do redis.call('RENAME', key, 'c') end",
 ]
 # The client fetches the further pages after the transaction.
-SCANS = ["COPY a c; SCAN 0 COUNT 1", "DEL a; SADD a x; RENAME a b; SCAN 0 TYPE set"]
+SCANS = ["COPY a c; SCAN x COUNT 0; SCAN 0 COUNT 1", "DEL a; SADD a x; RENAME a b; SCAN 0 TYPE set"]
 EMPTY = [[b"DEL", b"a", b"b", b"c", b"{a}b"]]
 
 

@@ -1,6 +1,12 @@
 """A difference as text: the commands that lead to it, the replies or events, and how to repeat it."""
 
-from tests.e2e.differential.episodes import GO_COLD, SCRIPT_OF_MANY, Blocking, commands_in, is_of_many
+from tests.e2e.differential.episodes import (
+    GO_COLD,
+    SCRIPT_OF_MANY,
+    Blocking,
+    commands_in,
+    is_of_many,
+)
 from tests.e2e.differential.other_commands import Fetched
 
 INLINE_BYTES_MAX, SHOWN_BYTES_MAX, SHOWN_WORDS_MAX = 33, 80, 24

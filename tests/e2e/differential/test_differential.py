@@ -6,7 +6,7 @@ In every other round of episodes they also have to cause the same keyspace notif
     episodes       single commands, pipelines, transactions and scripts; the settings of the cluster
     replies        what counts in a reply
     events         how notifications are heard, and which of them must keep their order
-    rare_events    commands whose events have rules of their own
+    rare_events    commands whose events have rules of their own, or that run in pieces
     exceptions     known differences, and commands without a generator
     comparison     runs an episode, and shrinks one that fails
     report         the commands of a failure as text
@@ -60,6 +60,12 @@ def test_every_command_is_generated_or_has_a_reason(episodes):
 def test_the_sample_has_every_group_of_commands(episodes):
     sampled = [one for one in episodes[:SAMPLE_ROUNDS * len(SETTINGS)] if one.setting in SAMPLE]
     assert {group for one in sampled for group in one.topic} == set(KINDS)
+
+
+def test_the_sample_of_a_spread_database_has_keys_of_one_slot_and_of_several(episodes):
+    sampled = [one for one in episodes[:SAMPLE_ROUNDS * len(SETTINGS)]
+               if one.setting in SAMPLE and not one.setting.is_whole]
+    assert {one.made.has_one_slot for one in sampled} == {False, True}
 
 
 def test_an_episode_depends_only_on_seed_and_number(episodes):

@@ -99,8 +99,8 @@ class Episode:
              self.served], [59, 12, 10, 11, 3, 2, 3])[0]()
 
     def command(self):
-        """Few commands have several keys, so some draws insist on that."""
-        keys_min = 2 * self.made.chance(0.15)
+        """Few commands have several keys, so some draws for a spread database insist on that."""
+        keys_min = 2 * (not self.setting.is_whole and self.made.chance(0.15))
         while True:
             words = self.any_command()
             if len(set(keys_of(words))) >= keys_min:

@@ -148,8 +148,6 @@ class Recording(Group):
             self.transactions = self.transactions[:position]
         else:
             assert failure is not None
-            if len(self.transactions) == 1:    # a round needs the deadline of a job
-                self.release_pins(list(self.pinned))
             self.transactions[0].answer(None, as_refusal(failure))
             self.transactions = self.transactions[1:]
 

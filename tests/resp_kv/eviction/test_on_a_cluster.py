@@ -91,6 +91,9 @@ def test_a_full_cache_refuses_a_script_where_it_runs(node):
             machine.node.member.eviction.grant(0, "OOM it is full", is_urgent=False)
         with pytest.raises(ReplyError, match=r"^OOM it is full"):
             client.call("EVAL", "return redis.call('APPEND', KEYS[1], 1)", 1, "a")
+        with pytest.raises(ReplyError, match=r"^OOM it is full"):
+            client.call("EVAL", "redis.call('APPEND', 'b', 1) redis.call('DEL', 'a')", 0)
+        assert client.call("EVAL", "return redis.call('DEL', 'b', 'c')", 0) == 0
         assert client.call("EVAL", READ, 1, "a") == b"v" and client.call("EXPIRE", "a", 100) == 1
 
 

@@ -20,9 +20,9 @@ def tried(monkeypatch):
         keys.extend(key for group in groups for key in group)
         return usual(command, args, groups)
 
-    def peek(self):
+    def peek(self, **options):
         keys.extend(self.keys if self.tried is self.keys else ())
-        usual_peek(self)
+        usual_peek(self, **options)
 
     keys, usual, usual_peek = [], waiter.divided, waiter.BlockedClient.peek
     monkeypatch.setattr(waiter, "divided", divided)

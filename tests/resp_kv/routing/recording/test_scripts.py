@@ -130,11 +130,11 @@ def test_a_watched_key(cluster, client):
     multi(["EVAL", ADD, 2, "a", "b"]), [["UNWATCH"], ["EVAL", f"{ADD[:-10]} {FOLLOW}", 2, "a", "b", 40]]])
 def test_one_that_does_not_run_leaves_no_pin(cluster, client, commands):
     client.pipeline(["MSET", *[word for n in range(40) for word in (f"p{n}", f"p{n + 1}")]], ["WATCH", "c"])
-    cluster.connect(1).call("SET", "c", 1)
     client.node.router.across.contended[stored_key(0, b"a")] = 1
     with patch.object(group, "ROUNDS_MAX", 5):
-        replies = begin(client, commands)
-        cluster.wait_until(lambda: replies)
+        stop, replies = stop_before(cluster, Step.TRY, client, commands)
+        cluster.connect(1).call("SET", "c", 1)
+        finish(cluster, stop, replies)
     cluster.wait_ms(20)
     assert count(client, "trials") and client.call("EXISTS", "a") == 0
     assert not any(machine.node.router.across.pins.by_part for machine in cluster.machines)

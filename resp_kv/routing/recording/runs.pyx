@@ -107,7 +107,8 @@ cdef class RecordedJob(Job):
 
     def has_left(self, slots):
         """Return whether its last run has used keys outside these slots."""
-        return any([finds_keys_beyond(slots, row, args) or not slots.issuperset(map(slot_of, row.keys_of(args)))
+        return any([finds_keys_beyond(slots, row, args)
+                    or not slots.issuperset(map(slot_of, row.keys_of(args)))
                     for row, args in self.calls or ()])
 
     # -- its calls ----------------------------------------------------------------------------

@@ -161,8 +161,8 @@ cdef class Tape:
         return reply or (NULL_REPLY if is_opaque else self.run_on_scratch(client, track, row, words, resp))
 
     cdef bytes run_on_scratch(self, client, Track track, Command row, list words, int resp):
-        """Run a command behind the earlier writes of its key. A collection that grows large begins anew, since
-        each command would take as long as all its items."""
+        """Run a command behind the earlier writes of its key. A collection that grows large begins anew,
+        since each command would take as long as all its items."""
         cdef Scratch scratch = self.scratch
         cdef State state
         cdef bytes reply = NULL_REPLY

@@ -27,12 +27,15 @@ BINDING = re.compile(rb"(?<![\w.])((?:\w+\s*,\s*){0,9}\w+)(?:\[\w+\])?\s*(?:=(?!
 ALIAS = re.compile(rb"\blocal\s+(\w+)\s*=\s*(\w+)\[\w+\]\s*(?=[\w;]|--)(?!or\b|and\b)"
                    rb"|\bfor\s+\w+\s*,\s*(\w+)\s+in\s+i?pairs\((\w+)\)")
 FIRST_PARAMETER = re.compile(rb"\bfunction\b[\w\s.:]{0,99}\(\s*(keys|KEYS)\b")
+DECLARATION = re.compile(rb"^[ \t]{0,99}-- uses only KEYS[ \t\r]*$", re.MULTILINE)
 WILDCARD = re.compile(rb"[*?\[\\]")
 HASH_TAG = re.compile(rb"[^{]*\{[^}]+\}")
 
 
 def may_find_keys(text: bytes) -> bool:
     """Return whether a script or a library may use keys that its caller has not named."""
+    if DECLARATION.search(text):
+        return False
     bindings = Counter(name.strip() for match in BINDING.finditer(text)
                        for name in (match[1] or match[2] or b"").split(b","))
     if b"register_function" in text:

@@ -77,11 +77,11 @@ class Blocking(list):
 class Episode:
     """If it `has_events`, keyspace notifications are on. Commands take another way through a server then."""
 
-    def __init__(self, seed, number, one_slot_share=ONE_SLOT_SHARE):
+    def __init__(self, seed, number):
         self.seed, self.number = seed, number
         self.setting = SETTINGS[number % len(SETTINGS)]
         self.has_events = number // len(SETTINGS) % 2 == 1
-        self.made = made = AllCommands(f"{seed} {number}", one_slot_share)
+        self.made = made = AllCommands(f"{seed} {number}", ONE_SLOT_SHARE)
         self.protocol = made.pick([2, 3])
         self.topic = TOPICS[number % len(TOPICS)]
         self.kinds = [kind for group in self.topic for kind in KINDS[group]]

@@ -6,16 +6,7 @@ import os
 import pytest
 import redis
 
-from cluster.placement.keys import slot_of
-from resp_kv.commands.routes import Route
-from tests.e2e.differential.episodes import (
-    ROWS,
-    Blocking,
-    Episode,
-    commands_run_by,
-    keys_of,
-    name_of,
-)
+from tests.e2e.differential.episodes import Blocking, Episode, keys_of, name_of
 from tests.e2e.differential.other_commands import Fetched
 from tests.e2e.following.harness import assert_same, real, three_nodes, url, wait_for_replica
 from tests.e2e.moving_in.sources import EVERYWHERE, SERVERS, SINCE_REDIS_7_4, YEAR_2100_MS
@@ -30,31 +21,17 @@ BEYOND_OUR_LIMITS = (b"\xfe\x9b\x00deadline\xe3",)
 
 def send_episode(link, episode, *, is_cluster):
     link.ask(b"SELECT", b"%d" % episode.setting.database)
-    is_spread = is_cluster and not episode.setting.is_whole
     for step in episode.steps:
-        if is_spread and crosses_slots(step):
-            continue
-        if step and all(is_followed(words, episode, is_cluster) for words in step):
+        if step and all(is_followed(words, is_cluster) for words in step):
             # One by one: Valkey 9.1 may not answer what is pipelined behind a command that has timed out.
             for words in [[fetched(link, word) for word in words] for words in step]:
                 link.ask(*words)
 
 
-def crosses_slots(step):
-    """Return whether a command, a script or a transaction has keys of several slots, which stops the import.
-    MSET, DEL and their like may have them."""
-    units = [step] if [b"MULTI"] in step else [
-        [words] for words in step if ROWS[words[0].lower()].route != Route.SCATTER]
-    return any(len({slot_of(key) for words in commands_run_by(unit) for key in keys_of(words)}) > 1
-               for unit in units)
-
-
-def is_followed(words, episode, is_cluster):
+def is_followed(words, is_cluster):
     upper = [word.upper() for word in words]
-    is_spread = is_cluster and not episode.setting.is_whole
     return not (isinstance(words, Blocking) or name_of(words) in NOT_SENT
                 or (is_cluster and b"SWAPDB" in upper)
-                or (is_spread and b"SORT" in upper and b"STORE" in upper)
                 or any(len(key) > 60_000 for key in keys_of(words))
                 or any(word.startswith(BEYOND_OUR_LIMITS) for word in words))
 
@@ -72,7 +49,7 @@ def run_episodes(server, target, follow, folder, numbers, *, is_cluster=False):
         tool = follow(source.url, url(target)).wait_until_safe()
         for number in numbers:
             source.flushall()
-            send_episode(link, Episode(SEED, number, one_slot_share=0.7), is_cluster=is_cluster)
+            send_episode(link, Episode(SEED, number), is_cluster=is_cluster)
             tool.catch_up(source)
             wait_for_replica(source, replica)
             try:

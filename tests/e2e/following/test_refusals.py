@@ -39,19 +39,6 @@ def test_a_type_that_we_lack(node, follow, tmp_path):
     assert node.client().keys() == []
 
 
-@pytest.mark.parametrize("write", [
-    lambda client: client.rename("a", "b"),
-    pytest.param(lambda client: client.pipeline().incr("a").incr("b").execute(), marks=pytest.mark.long)])
-def test_a_command_that_crosses_slots(write, source, cluster_node, follow):
-    cluster_node.client().flushall()
-    tool = follow(source.url, url(cluster_node)).wait_until_safe()
-    source.mset({"a": 1, "c": 2})
-    write(source)
-    message = tool.failure()
-    assert "crosses slots" in message and "cluster-standalone yes" in message
-    assert [cluster_node.client().get(key) for key in "abc"] == [b"1", None, b"2"]
-
-
 @pytest.mark.long
 def test_a_refused_command_is_applied_once_the_limit_is_raised(source, node, configure, follow):
     configure("max-pair-bytes", 2000)

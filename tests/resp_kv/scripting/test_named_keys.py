@@ -3,6 +3,7 @@
 import pytest
 
 from resp_kv import commands
+from resp_kv.cli.transfer.follow.target.scripts import APPLY, SETTLE
 from resp_kv.commands.scripts.named_keys import may_find_keys
 
 
@@ -29,7 +30,11 @@ from resp_kv.commands.scripts.named_keys import may_find_keys
     ("redis.call('SORT', KEYS[1], 'BY', 'job:*')", True),
     ("redis.call('OBJECT', 'ENCODING', key)", True),
     ("redis.call(command, KEYS[1])", True),
-    ("local rcall = redis.call", True)])
+    ("local rcall = redis.call", True),
+    ("-- uses only KEYS\r\nlocal rcall = redis.call", False),
+    ("-- uses only KEYS and its lock\nlocal rcall = redis.call", True),
+    (APPLY.text, False),
+    (SETTLE.text, False)], ids=lambda value: str(value)[:80])
 def test_only_a_text_that_shows_it_keeps_to_its_keys(text, finds_keys):
     commands.load()
     assert may_find_keys(text.encode()) == finds_keys

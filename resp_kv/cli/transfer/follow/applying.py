@@ -148,17 +148,30 @@ class Applier:
 
     def queue(self, parts: list[Words]) -> None:
         """The parts of one entry get the positions within it, of which there are as many as it has bytes."""
-        if not all(map(fits_script, parts)):
-            self.steps.oversized(self.stream, self.entry, self.database, parts)
+        may_read_any_lane = effects.reads_by_pattern(self.entry.name, self.entry.words) and (
+            self.target.nodes.is_spread(self.database))
+        if may_read_any_lane or not all(map(fits_script, parts)):
+            self.steps.without_script(self.stream, self.entry, self.database, parts)
             return
         for words in parts:
             self.position += 1
             keys = words[1:2] if words[0] in (b"SET", EXPIRE_FIELD_IF) else keys_of(words)
             if not keys[0].startswith(PREFIX):
-                self.lanes.add(self.database, keys, words, self.position, self.stream.shard, self.transaction,
-                               may_fail=self.target.doubts.has_any(self.database, keys))
+                self.queue_part(keys, words)
             if self.transaction is None:
                 self.make_room()
+
+    def queue_part(self, keys: Words, words: Words) -> None:
+        """A command with keys of several lanes runs alone, in the lane of its first key. So each of them has
+        applied all before it and nothing behind it, and that one marker tells whether it has run."""
+        is_alone = len(keys) > 1 and len({self.lanes.marker(self.database, key) for key in keys}) > 1
+        if is_alone:
+            self.target.apply_queued()
+        self.lanes.add(self.database, keys, words, self.position, self.stream.shard, self.transaction,
+                       may_fail=self.target.doubts.has_any(self.database, keys))
+        if is_alone:
+            self.target.apply_queued()
+            self.steps.pulse()
 
     def publish(self, entry: Entry, database: int) -> None:
         """Subscribers of the target get the messages, as those of a replica do."""

@@ -37,6 +37,11 @@ def is_json(name: bytes) -> bool:
     return name.startswith(b"json.")
 
 
+def reads_by_pattern(name: bytes, words: Words) -> bool:
+    """Return whether a command may read keys that it does not name."""
+    return name == b"sort" and any(b"*" in word for word in words[2:])
+
+
 def written_keys(name: bytes, keys: list[bytes]) -> list[bytes]:
     """Return those of a command's keys that it may change."""
     if name in WRITES_LAST_KEY:

@@ -83,7 +83,7 @@ class Steps:
 
     # -- keys ---------------------------------------------------------------------------------
 
-    def oversized(self, stream: Stream, entry: Entry, database: int, parts: list[list[bytes]]) -> None:
+    def without_script(self, stream: Stream, entry: Entry, database: int, parts: list[list[bytes]]) -> None:
         for words in parts:
             self.target.lanes.sizes.apply(words[0].lower(), words, words[1:2])
         if entry.name in REPEATABLE:

@@ -1,14 +1,10 @@
 """Deciding, before any of it is applied, how a transaction of the source stays whole at the target.
 
-    it cannot be applied      the import stops before it: a command that we lack, a pair that is too large,
-                              or keys that a spread database would not take together from the application
+    it cannot be applied      the import stops before it: a command that we lack, or a pair that is too large
     one script can take it    that is atomic. If the target might refuse one of its later commands, *guards*
                               make the script keep the old values, and put them back
     it needs several          it is first stored in the journal (target/journal.py), from which the next
                               process completes it
-
-A MULTI need not be the application's. Redis wraps one command in it together with the deletions of what has
-expired meanwhile, and it replicates XREADGROUP as several commands for each stream.
 """
 
 from collections.abc import Iterator, Sequence
@@ -18,7 +14,7 @@ from typing import NamedTuple
 from redis.crc import key_slot
 
 from resp_kv.cli.transfer.follow import effects
-from resp_kv.cli.transfer.follow.effects import NOT_FROM_APPLICATIONS, Words
+from resp_kv.cli.transfer.follow.effects import Words
 from resp_kv.cli.transfer.follow.errors import START_ANEW, Unfit
 from resp_kv.cli.transfer.follow.scope import MESSAGES, SERVER_WIDE, Scope
 from resp_kv.cli.transfer.follow.source.stream import Entry
@@ -31,8 +27,6 @@ from resp_kv.cli.transfer.follow.target.lanes import (
 from resp_kv.cli.transfer.follow.target.nodes import Nodes
 from resp_kv.cli.transfer.follow.target.scripts import KEEP, RISK
 
-ACROSS_SLOTS = frozenset([b"mset", b"msetex", b"json.mset"])
-FROM_XREADGROUP = frozenset([b"xclaim", b"xgroup", b"xack"])
 WITHOUT_KEYS = SERVER_WIDE | {b"flushdb", b"eval", b"evalsha"}
 # Later releases of Redis have given these options or formats that the target may lack.
 EVOLVING = frozenset([b"bitop", b"zunionstore", b"zinterstore", b"geosearchstore", b"sort", b"restore"])
@@ -81,11 +75,9 @@ class Planner:
             return Plan(entries, writes, True, is_huge)
         lanes = {(write.database, key_slot(key) if self.nodes.is_spread(write.database) else 0)
                  for write in writes for key in write.keys}
-        if len(lanes) > 1:
-            self.check_slots(writes)
         for write in writes:
             self.check_size(write.entry)
-        has_step = any(self.may_be_step(write.entry) for write in writes)
+        has_step = any(self.may_be_step(write.entry, write.database) for write in writes)
         return Plan(entries, writes, len(lanes) == 1 and not has_step and not is_huge, is_huge)
 
     def writes_of(self, entries: list[Entry]) -> Iterator[Write]:
@@ -103,27 +95,18 @@ class Planner:
                 raise Unfit(f"the source has run {described(entry.words)}, a command that resp-kv does not "
                             f"have. {START_ANEW}")
 
-    def check_slots(self, writes: list[Write]) -> None:
-        asked = [write for write in writes if write.entry.name not in NOT_FROM_APPLICATIONS]
-        names = {write.entry.name for write in asked}
-        if (len(asked) == 1 and names <= ACROSS_SLOTS) or names <= FROM_XREADGROUP:
-            return
-        slots: dict[int, int] = {}
-        for entry, database, keys in asked:
-            if self.nodes.is_spread(database) and any(
-                    slots.setdefault(database, slot) != slot for slot in map(key_slot, keys)):
-                raise crosses_slots(entry, database, is_alone=len(asked) == 1)
-
     def check_size(self, entry: Entry) -> None:
         size = effects.pair_bytes(entry.name, entry.words)
         if size > ITEM_BYTES and size > self.pair_bytes_max:
             raise refusal(entry.words, f"key plus value are {size} bytes, and its max-pair-bytes is "
                                        f"{self.pair_bytes_max}")
 
-    def may_be_step(self, entry: Entry) -> bool:
+    def may_be_step(self, entry: Entry, database: int) -> bool:
         name, words = entry.name, entry.words
         if name in (b"restore", b"restore-asking"):
             return len(words[3]) > SMALL_PAYLOAD_BYTES
+        if effects.reads_by_pattern(name, words) and self.nodes.is_spread(database):
+            return True
         is_local = effects.other_database(name, words, entry.database) == entry.database
         return name in WITHOUT_KEYS or len(words) > WORDS_MAX or not is_local
 
@@ -181,11 +164,3 @@ def keys_in(entry: Entry) -> list[bytes]:
     if entry.name == b"msetex":
         return entry.words[2:2 + 2 * int(entry.words[1]):2]
     return entry.words[1:2] if entry.name == b"restore-asking" else effects.keys_of(entry.words)
-
-
-def crosses_slots(entry: Entry, database: int, *, is_alone: bool) -> Unfit:
-    what = described(entry.words) if is_alone else f"a transaction or script with {described(entry.words)}"
-    return Unfit(f"the source has run {what}, which crosses slots, and database {database} of the target is "
-                 "spread over the nodes. Follow into a whole database, such as --to redis://HOST:PORT/1. An "
-                 "application that cannot choose a database needs standalone mode: found the cluster with "
-                 "`cluster-standalone yes`")

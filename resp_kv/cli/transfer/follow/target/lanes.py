@@ -102,8 +102,8 @@ class Lanes:
 
     def add(self, database: int, keys: Sequence[bytes], words: Sequence[bytes], position: int = 0,
             shard: int = 0, transaction: int | None = None, *, may_fail: bool = False) -> None:
-        """Queue a command whose keys are of one lane. One without a position must be idempotent. Those of one
-        `transaction`, which is any number, get into one script. One that `may_fail` runs with TRY."""
+        """Queue a command in the lane of its first key. One without a position must be idempotent. Those of
+        one `transaction`, which is any number, get into one script. One that `may_fail` runs with TRY."""
         lanes, marker = self.batch.lanes.setdefault(database, {}), self.marker(database, keys[0], shard)
         if (lane := lanes.get(marker)) is None:
             lane = lanes[marker] = Lane()

@@ -38,7 +38,10 @@ local function real(stored)
   return stored
 end
 """
-FENCE = CLOCK + "if now > tonumber(ARGV[1]) then return 'late' end\n"
+# The comment lets the target run the scripts of many slots side by side.
+FENCE = CLOCK + """-- uses only KEYS
+if now > tonumber(ARGV[1]) then return 'late' end
+"""
 
 # KEYS: the record. ARGV: owner, milliseconds, number of this call, state or '', and who may have the lease
 # now: 'nobody' if there must be no record, 'anybody' whose time is over, or 'me'. Returns 0, the time and

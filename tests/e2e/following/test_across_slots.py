@@ -9,19 +9,32 @@ redis.call('RPOPLPUSH', KEYS[2], KEYS[3])
 """
 
 
+def sort_by_weights(source, number):
+    source.rpush("{ids}", number)
+    for member in range(number + 1):
+        source.set(f"weight:{member}", (member * number) % 7)
+    source.sort("{ids}", by="weight:*", get="weight:*", store=f"{{ids}}:{number}")
+
+
+def unite(source, number):
+    source.sadd("left", number)
+    source.sadd("right", -number)
+    source.sunionstore(f"both:{number}", "left", "right")
+
+
+def rename_in_a_transaction(source, number):
+    source.set("old", number, ex=300)
+    source.pipeline().incr("a").rename("old", f"new:{number}").incr(f"new:{number}").execute()
+
+
 def test_each_command_meets_its_keys_as_at_the_source(source, cluster_node, follow):
     cluster_node.client().flushall()
     tool = follow(source.url, url(cluster_node)).wait_until_safe()
-    with tool.frozen():                    # so that all of them get into one batch
-        source.rpush("{ids}", 1, 2, 3)
-        for number in range(3):
-            source.mset({f"weight:{member}": (member + number) % 3 for member in (1, 2, 3)})
-            source.sort("{ids}", by="weight:*", store=f"{{ids}}:{number}")
-            source.sadd("left", number)
-            source.sadd("right", -number)
-            source.sunionstore(f"both:{number}", "left", "right")
-            source.set("old", number, ex=300)
-            source.pipeline().incr("a").rename("old", f"new:{number}").incr(f"new:{number}").execute()
+    for write in sort_by_weights, unite, rename_in_a_transaction:
+        with tool.frozen():                # so that all of them get into one batch
+            for number in range(4):
+                write(source, number)
+        tool.catch_up(source)
     tool.switch()
     assert_same(source, cluster_node, [0])
     assert source.info("stats")["sync_full"] == 1

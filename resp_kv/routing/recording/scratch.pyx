@@ -15,16 +15,20 @@ from resp_kv.commands.portions import last
 from resp_kv.commands.reply_limit import check_reply
 from resp_kv.errors import CommandError
 
+ANY_DRIFT_MS = 1 << 46
+
 
 cdef class Scratch(View):
     """A key is missing until it is `reset`, unless `load(stored key)` gives its State. Every collection stays
-    in its head, whatever its size. Its clock stands at the time at which it was made."""
+    in its head, whatever its size. Its clock stands at the time at which it was made, which may be that of
+    an old recording. So it believes any timestamp."""
 
     def __init__(self, router, load=None):
         cdef Coordinator coordinator = router.coordinator
         View.__init__(self, copy_of(coordinator.clock), coordinator.roster.actor,
                       (<Shared?>router.shared).pair_bytes_max, router.siblings_max)
         self.coordinator, self.node, self.load = coordinator, router.node, load
+        self.clock.drift_ms_max = ANY_DRIFT_MS
 
     cpdef bytes run(self, client, int db, int resp, Command row, list args, bint is_observed=False):
         """Return the encoded reply of a client's command. Raises StoreError for what undoes a script."""

@@ -150,6 +150,16 @@ def test_a_key_that_expires_before_the_last_hold_is_missed(cluster, client):
     assert finish(cluster, stop, replies) == 0 and client.call("MGET", "a", "b") == [None, b"0"]
 
 
+@pytest.mark.parametrize(("words", "reply"), [
+    (["SUNIONSTORE", "a", "a", "b"], 2), (["COPY", "a", "b", "REPLACE"], 1)])
+def test_it_may_take_longer_than_clocks_may_drift(cluster, client, words, reply):
+    client.pipeline(["SADD", "a", 1], ["SADD", "b", 2])
+    stop, replies = stop_before(cluster, Step.TRY, client, [words])
+    cluster.wait_ms(600)
+    cluster.connect(0).call("SET", "stamped later", 1)
+    assert finish(cluster, stop, replies) == reply
+
+
 @pytest.mark.parametrize("write", ["", "redis.call('SET', 'b', alive)"])
 def test_keys_that_keep_expiring_do_not_starve_it(write):
     with five_nodes(delay_ms=1) as cluster:

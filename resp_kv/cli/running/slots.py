@@ -17,8 +17,7 @@ def for_refusals(nodes: Nodes, infos: Infos, adviser: Adviser) -> Iterator[str]:
     if not refusing or (version := version_of(infos)) is None:
         return
     if version < RECORDING:
-        remedy = (f"Scripts and commands such as RENAME take keys of any slots from cluster version "
-                  f"{RECORDING}: {adviser.command('cluster upgrade')}")
+        remedy = f"Scripts and commands take keys of any slots after {adviser.command('cluster upgrade')}"
     else:
         remedy = ("Keys of any slots work together for an ordinary client, not a cluster client, that writes "
                   "at QUORUM or above and does not mix a whole database with another one. Otherwise, and "
